@@ -131,12 +131,12 @@ def _create_display(work: PreparedWork, screen: Screen, requested: Collection[st
     def create_interim_summary() -> InterimSummary:
         from bench.reporting.terminal.report_summary import InterimSummary
 
-        return InterimSummary(work.store, screen, requested)
+        return InterimSummary(work.store, screen, requested, _list_trial_prompts(work))
 
     def format_first_table() -> str:
         from bench.reporting.terminal.report_summary import format_partial_table_1
 
-        return format_partial_table_1(work.store, PAPER_MODELS, screen)
+        return format_partial_table_1(work.store, PAPER_MODELS, screen, _list_trial_prompts(work))
 
     def show_first_pass(records: Sequence[Record]) -> None:
         from bench.reporting.first_pass import log_first_pass
@@ -157,7 +157,12 @@ def _create_display(work: PreparedWork, screen: Screen, requested: Collection[st
 def _format_table(work: PreparedWork, screen: Screen, requested: Collection[str]) -> str:
     from bench.reporting.terminal.report_summary import format_run_summary  # The run need not wait for pandas.
 
-    return format_run_summary(work.store, screen, requested, work.table_advice)
+    return format_run_summary(work.store, screen, requested, work.table_advice, _list_trial_prompts(work))
+
+
+def _list_trial_prompts(work: PreparedWork) -> set[str]:
+    """Return the ids of the prompts on which a command joins a table, so that all rows cover the same prompts."""
+    return set() if work.table is None else {cell.prompt.id for cell in work.grid.cells}
 
 
 def _log_advice(work: PreparedWork, summary: RunSummary) -> None:

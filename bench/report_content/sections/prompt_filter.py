@@ -1,7 +1,7 @@
 """Apply `report --prompts`, which limits every row to some prompts, and say when it would help."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import fields, replace
 
 from bench._system.console import count_noun, escape_text, join_words, log_message, pluralize
@@ -42,12 +42,27 @@ def select_prompts(loaded: LoadedResults, selection: str | Sequence[str]) -> Loa
     titles = {record.method: without_backticks(record.title) for record in sources.records}
     if lacking := [title for method, title in titles.items() if all(own.method != method for own in records)]:
         log_message(f"note: no video of {escape_text(join_words(lacking))} has one of these prompts.")
-
-    selected = sources.with_videos({*(record.key for record in records), *_list_pending_keys(sources, records)})
-    info = replace(selected.info, seeds=tuple(sorted({record.seed for record in records})))
     imported = sources.imported
     if imported is not None and (keys != all_keys or selection != SHARED_PROMPTS):
         imported = _drop_stated_means(imported, records)
+    return _keep_videos(loaded, records, imported)
+
+
+def select_trial(loaded: LoadedResults, prompt_ids: Collection[str]) -> LoadedResults:
+    """Return a joined table on the prompts of a trial. It is unchanged if they are empty, or leave out no video."""
+    if not prompt_ids:
+        return loaded
+    sources = loaded.stored
+    records = [record for record in sources.records if record.prompt.id in prompt_ids]
+    if len(records) in (0, len(sources.records)):
+        return loaded
+    return _keep_videos(loaded, records, sources.imported and _drop_stated_means(sources.imported, records))
+
+
+def _keep_videos(loaded: LoadedResults, records: Sequence[Record], imported: ImportedResults | None) -> LoadedResults:
+    sources = loaded.stored
+    selected = sources.with_videos({*(record.key for record in records), *_list_pending_keys(sources, records)})
+    info = replace(selected.info, seeds=tuple(sorted({record.seed for record in records})))
     return replace(loaded, stored=replace(selected, info=info, imported=imported))
 
 

@@ -7,7 +7,7 @@ from bench.analysis.loader import Selection, load_results
 from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.report_content.sections.build import build_run_report
-from bench.report_content.sections.prompt_filter import advise_on_shared_prompts
+from bench.report_content.sections.prompt_filter import advise_on_shared_prompts, select_trial
 from bench.report_content.sections.report import Report
 from bench.reporting.renderers.plain_text import to_text
 from bench.reporting.tables.ablation_table import build_ablation_table
@@ -26,10 +26,14 @@ DETAILS_HINT = "More scores and notes: --details"
 
 
 def format_run_summary(
-    store: Store, screen: Screen = PIPE, requested: Collection[str] = (), table_advice: str = ""
+    store: Store,
+    screen: Screen = PIPE,
+    requested: Collection[str] = (),
+    table_advice: str = "",
+    trial: Collection[str] = (),
 ) -> str:
-    """Return the summary of everything in a results folder. See `format_summary`."""
-    report = without_hidden_notes(build_run_report(load_results([store])))
+    """Return the summary of a results folder, or only of the prompts with the ids `trial`. See `format_summary`."""
+    report = without_hidden_notes(build_run_report(select_trial(load_results([store]), trial)))
     summary = format_summary(report, screen, requested, table_advice=table_advice)
     return "\n".join(filter(None, [summary, advise_on_shared_prompts(report.rows, [str(store)])]))
 
@@ -40,19 +44,20 @@ def without_hidden_notes(report: Report) -> Report:
     return replace(report, notes=tuple(note for note in report.notes if note.text not in logged))
 
 
-def format_partial_table_1(store: Store, methods: Collection[str], screen: Screen) -> str:
+def format_partial_table_1(store: Store, methods: Collection[str], screen: Screen, trial: Collection[str] = ()) -> str:
     """Return Table 1 of some methods of a results folder, or "" if they lack MAWE, SCuts or CLIP."""
     present = [method for method in store.info().methods if method in methods]
     if not present:
         return ""
-    report = build_run_report(load_results([store], Selection(methods=",".join(present))))
+    report = build_run_report(select_trial(load_results([store], Selection(methods=",".join(present))), trial))
     return to_text([build_table_1(without_hidden_notes(report))], screen) if report.has_table_1 else ""
 
 
 class InterimSummary:
     """Formats the summary of an unfinished run, but only if its answer has changed. See `format_summary`."""
 
-    def __init__(self, store: Store, screen: Screen, requested: Collection[str]) -> None:
+    def __init__(self, store: Store, screen: Screen, requested: Collection[str], trial: Collection[str] = ()) -> None:
+        self._trial = trial
         self._store = store
         self._screen = screen
         self._requested = requested
@@ -61,7 +66,7 @@ class InterimSummary:
 
     def format_if_new(self) -> str:
         """Return the summary if a model tops the table or leads significantly for the first time, otherwise ""."""
-        report = build_run_report(load_results([self._store]))
+        report = build_run_report(select_trial(load_results([self._store]), self._trial))
         first = {*[row.method for row in report.ordered_rows if row.ok and row.is_model][:1]}
         leaders = {method for ranking in report.rankings.values() for method in ranking.leaders}
         if first <= self._shown_first and leaders <= self._shown_leaders:

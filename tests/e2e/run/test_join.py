@@ -14,6 +14,7 @@ from bench.config.profile import load_profile
 from bench.config.resolved_settings import metric_settings
 from bench.planning.joining.metrics import is_safe_setting
 from bench.reporting.export.bundle import write_zip
+from bench.reporting.terminal import report_summary
 from bench.store.file_operations import file_digest
 from bench.store.first_chunks import SHARED_FIELDS
 from bench.store.store import Store, open_store
@@ -134,6 +135,15 @@ def test_a_trial_and_shards_add_up_and_the_folder_stays_joined(run, share):
     run("run --plugin hold.py --methods pan,still,hold --executor serial --quiet --out mine")
     assert run.generated == []
     assert describe_row("mine", "hold") == describe_row("theirs", "pan")
+
+
+def test_the_table_of_a_trial_covers_only_its_prompts(run, share, monkeypatch):
+    share()
+    reports = []
+    monkeypatch.setattr(report_summary, "format_summary", lambda report, *_, **__: reports.append(report) or "")
+    for option, count in ((" --prompts 1", 1), ("", 2)):
+        run(JOIN.replace(" --quiet", "") + option)
+        assert {row.method: row.ok for row in reports[-1].rows} == {"pan": count, "still": count}
 
 
 @pytest.mark.slow
