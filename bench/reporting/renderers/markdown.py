@@ -62,7 +62,9 @@ def _join(cells: Iterable[str]) -> str:
 
 
 def _format_header(column: Column) -> str:
-    return escape_markdown(f"{column.header} ({column.unit})" if column.unit else column.header)
+    has_parentheses = column.unit.startswith("(") and column.unit.endswith(")")
+    unit = column.unit if has_parentheses else f"({column.unit})"
+    return escape_markdown(f"{column.header} {unit}" if column.unit else column.header)
 
 
 def _format_cell(cell: Cell, column: Column) -> str:

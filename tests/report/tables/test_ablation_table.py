@@ -15,6 +15,7 @@ from bench.report_content.sections.ablation import build_ablation
 from bench.report_content.sections.report_options import ReportOptions
 from bench.report_content.sentences.signs import NOT_COMPARED, SIGNIFICANT, UNRANKED_SIGN
 from bench.reporting.export.data_files import tabulate_comparisons
+from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.tables.ablation_table import build_ablation_table
 from bench.store.records import StoredScore
 from metrics.vbench.dimensions import QUALITY
@@ -63,7 +64,9 @@ def test_each_model_is_tested_only_against_the_baseline_in_one_family():
 def test_the_columns_have_the_order_and_the_units_of_the_main_table():
     content = stability_report({name: [stability_scores(2.0), stability_scores()] for name in ("base", "ours")})
     content = replace(content, columns=tuple(sorted(content.columns, key=lambda column: column.name)))
-    columns = build_ablation_table(add_ablation(content)).columns[1:3]
+    table = build_ablation_table(add_ablation(content))
+    assert "| Time to failure ↑ (s) | Δ Time to failure (s) |" in to_markdown(table)
+    columns = table.columns[1:3]
     assert [(column.title, column.unit, column.is_attached) for column in columns] == [
         ("Time to failure", "(s)", False),
         ("Δ Time to failure", "(s)", True),
