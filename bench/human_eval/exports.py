@@ -14,6 +14,8 @@ Other columns are ignored, and so is a column that one of two tables lacks.
 Within one table, every row without an id counts, and a person's repeated id counts once. If a person has different
 answers under one id, the ids number something else, and every distinct row counts.
 
+A judge may answer a pair on the page again, in another browser. Only the newer answer counts; see `find_superseded`.
+
 `undated_tables` has one more rule, for stored tables without an import time.
 
 Example:
@@ -77,6 +79,9 @@ IMPORT_TIME = "imported_at"
 
 TAKEN_BACK = "taken_back"
 """The export field with the space-separated ids of retracted answers. It may be absent."""
+
+ANSWER_TIME = "time"
+"""The column in which the page states when an answer was given, in ISO 8601 and UTC. It may be absent."""
 
 PAGE_ID = re.compile(r"[0-9a-f]{16}")
 """The random id that the page gives an answer."""
@@ -261,6 +266,38 @@ def sort_by_priority(exports: Iterable[Export]) -> list[Export]:
 
 
 def list_counted_answers(exports: Sequence[Export]) -> list[Answer]:
+    """Return each answer once, without the retracted and the superseded ones."""
+    superseded = find_superseded(exports)
+    return [answer for answer in list_distinct_answers(exports) if answer.id not in superseded]
+
+
+def find_superseded(exports: Sequence[Export]) -> dict[str, Answer]:
+    """Return the ids of the page's answers that their judge has given again, each with the newest answer.
+
+    An answer without a time is older than one with a time. Between two of them, the later import is newer. Answers
+    that one file has together all count, because two models may have identical videos. A bundle has only answers that
+    count, and its aliases do not identify people.
+    """
+    from_page = {export.path: export for export in exports if export.is_from_page and HAS_ALIASES not in export.content}
+    named = [answer for answer in list_distinct_answers([*from_page.values()]) if PERSON in answer.cells]
+    superseded = {}
+    for answers in group_by(named, _identify_task).values():
+        newest = max(answers, key=lambda row: (row.cells.get(ANSWER_TIME, ""), from_page[row.path].import_time, row.id))
+        for answer in answers:
+            if not any({answer.id, newest.id} <= export.ids for export in from_page.values()):
+                superseded[answer.id] = newest
+    return superseded
+
+
+def _identify_task(answer: Answer) -> tuple[str, frozenset[str], frozenset[str]]:
+    """Return an answer's person, its videos in any order, and its round and question."""
+    cells = answer.cells
+    videos = frozenset(cells.get(f"{side}_video", cells.get(side, "")) for side in "ab")
+    labels = frozenset(text.strip().casefold() for name, text in cells.items() if _states_round_or_question(name))
+    return cells[PERSON], videos, labels
+
+
+def list_distinct_answers(exports: Sequence[Export]) -> list[Answer]:
     """Return each answer once, without the retracted ones."""
     taken_back = list_taken_back(exports)
     ordered = sort_by_priority(exports)

@@ -25,6 +25,7 @@ from bench.human_eval.export_versions import (
     store_version,
 )
 from bench.human_eval.exports import (
+    ANSWER_TIME,
     CHOICES,
     COLUMNS,
     HAS_ALIASES,
@@ -33,7 +34,9 @@ from bench.human_eval.exports import (
     TAKEN_BACK,
     Answer,
     Export,
+    find_superseded,
     list_counted_answers,
+    list_distinct_answers,
     list_taken_back,
 )
 from bench.human_eval.questions import find_questions
@@ -206,6 +209,7 @@ def describe_imports(copies: Mapping[Path, Path], before: Sequence[Export], sour
     """
     exports = {export.path.name: export for export in load_exports(sources)}
     names = VideoNames(sources)
+    superseded = find_superseded([*exports.values()])
     earlier = list(before)
     messages = []
     for path, copy in copies.items():
@@ -216,7 +220,11 @@ def describe_imports(copies: Mapping[Path, Path], before: Sequence[Export], sour
         warnings = describe_possible_versions(export, identify_origin(path, run), others)
         if export.ambiguous_ids:
             warnings.append(_describe_ambiguous_ids(export))
-        sentences = [_describe_counts(export, others, names), *_describe_people(export, earlier)]
+        sentences = [
+            _describe_counts(export, others, names, superseded),
+            *_describe_people(export, earlier),
+            *_describe_repeated_pairs(export, superseded),
+        ]
         earlier.append(export)
         messages.append(f"note: {escape_text(str(path))}: {'. '.join(sentences)}")
         messages += [f"warning: {escape_text(str(path))}: {warning}" for warning in warnings]
@@ -235,6 +243,22 @@ def _describe_people(export: Export, earlier: Sequence[Export]) -> Iterator[str]
     yield f"Takes back {count_noun(len(retracted), 'stored answer')}{owners}"
 
 
+def _describe_repeated_pairs(export: Export, superseded: Mapping[str, Answer]) -> Iterator[str]:
+    """Yield how many pairs of an export its judge has also answered in another one."""
+    newest = {answer for answer_id, answer in superseded.items() if export.ids & {answer_id, answer.id}}
+    if not newest:
+        return
+    has_times = all(ANSWER_TIME in answer.cells for answer in newest)
+    yield (
+        f"{_list_people(newest)} also answered {len(newest)} of these pairs in another export, and only the "
+        f"{'newer answer' if has_times else 'newer answer, or without times the later import,'} counts"
+    )
+    yield (
+        "If the exports are from two people or on two questions, change `judge` or add a field `question` in one of "
+        "them, and import it again"
+    )
+
+
 def _list_people(answers: Iterable[Answer]) -> str:
     people = {answer.cells.get(PERSON): answer for answer in answers}
     return escape_text(abbreviate([answer.person_name[:60] or "(no name)" for answer in people.values()], 10))
@@ -250,17 +274,19 @@ def _describe_ambiguous_ids(export: Export) -> str:
     return warning
 
 
-def _describe_counts(export: Export, others: Sequence[Export], names: VideoNames) -> str:
+def _describe_counts(export: Export, others: Sequence[Export], names: VideoNames, superseded: Collection[str]) -> str:
     """Return how many rows an export has, how many of them count, and why the rest do not."""
     taken_back = list_taken_back([export, *others])
     valid = [answer for answer in export.answers if answer.id not in taken_back]
-    counted = {answer for answer in valid if _parse_answer(answer, names)}
+    current = [answer for answer in valid if answer.id not in superseded]
+    counted = {answer for answer in current if _parse_answer(answer, names)}
     repeats = {answer for other in others for answer in export.find_repeats(other)}
     details = {
         "Left out as skipped or showing one video twice": len(export.rows) - len(export.comparisons),
         "Repeating an earlier row's `id`": len(export.comparisons) - len(export.answers),
         "Taken back": len(export.answers) - len(valid),
-        "About other videos": len(valid) - len(counted),
+        "Replaced by a newer answer": len(valid) - len(current),
+        "About other videos": len(current) - len(counted),
         "Also in another file, and counted once": len(counted & repeats),
     }
     verb = pluralize(len(counted), "counts", "count")
@@ -269,7 +295,7 @@ def _describe_counts(export: Export, others: Sequence[Export], names: VideoNames
 
 
 def remove_judgements(path: Path, run: Path, *other_runs: Path) -> int:
-    """Remove the answers of an export from some runs' saved judgements, and return how many no longer count.
+    """Remove the answers of an export from some runs' saved judgements, and return how many were removed.
 
     If `path` is a stored copy, only that file is removed, so that a later version keeps the answers that both have.
     Every file is backed up before it changes.
@@ -292,7 +318,7 @@ def remove_judgements(path: Path, run: Path, *other_runs: Path) -> int:
                 if not is_imported and PERSON in saved.columns & unwanted.columns:  # Selected from several tables.
                     rows |= saved.match_rows(unwanted, saved.columns)
                 _remove_answers(saved, rows)
-        num_removed += max(0, len(list_counted_answers(stored)) - len(list_counted_answers(_read_folders([folder]))))
+        num_removed += max(0, len(list_distinct_answers(stored)) - len(list_distinct_answers(_read_folders([folder]))))
     return num_removed
 
 

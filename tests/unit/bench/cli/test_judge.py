@@ -35,9 +35,10 @@ def test_a_judge_without_answers_does_not_block_the_others(name, content, store,
     assert [judgement.answer for judgement in judgements] == ["b"]
 
 
-def write_export(judge, numbers, taken_back):
+def write_export(judge, numbers, taken_back, **fields):
     """Write an export of the page, always to the same path. Earlier releases list no retractions."""
     answers = [{"id": f"{number:016x}", "a": "oak-fox-24", "b": "elm-fox-24", "answer": "a"} for number in numbers]
+    answers = [answer | fields for answer in answers]
     content = {"format": JUDGEMENT_FORMAT, "run": "out", "judge": judge, "answers": answers}
     if taken_back is not None:
         content["taken_back"] = " ".join(f"{number:016x}" for number in taken_back)
@@ -68,7 +69,7 @@ def test_judge_says_whose_answers_it_read_and_how_many_a_file_takes_back(store, 
     [
         pytest.param(([1, 2], []), ([1], []), [1, 2], id="older"),
         pytest.param(([1], [2]), ([1, 2], []), [1], id="older, before an undo"),
-        pytest.param(([1, 3], []), ([1, 2], None), [1, 2, 3], id="older, from an earlier release"),
+        pytest.param(([1, 3], []), ([1, 2], None), [1, 2], id="older, from an earlier release"),
         pytest.param(([1, 2], None), ([1], None), [1], id="an earlier release's undo"),
         pytest.param(([1, 2], []), ([1, 3], []), [1, 3], id="an earlier release's undo under a new name"),
     ],
@@ -76,7 +77,48 @@ def test_judge_says_whose_answers_it_read_and_how_many_a_file_takes_back(store, 
 def test_an_export_replaces_the_one_from_its_path_unless_it_is_older(store, first, second, counted):
     for export in (first, second):
         save_judgements(Path(write_export("Ann", *export)), gather([store]), store.path)
-    assert sorted(int(answer.id, 16) for answer in list_counted_answers(load_exports(gather([store])))) == counted
+    assert list_counted_ids(store) == counted
+
+
+def list_counted_ids(store):
+    return sorted(int(answer.id, 16) for answer in list_counted_answers(load_exports(gather([store]))))
+
+
+EARLY, LATE = {"time": "2026-01-01T09:00:00.000Z"}, {"time": "2026-01-01T10:00:00.000Z"}
+SWAPPED = {"a": "elm-fox-24", "b": "oak-fox-24"}
+
+
+@pytest.mark.parametrize(
+    ("names", "first", "second", "counted"),
+    [
+        pytest.param(("Ann", " ANN"), EARLY, LATE | SWAPPED, [2], id="newer"),
+        pytest.param(("Ann", "Ann"), LATE, EARLY, [1], id="older"),
+        pytest.param(("Ann", "Ann"), EARLY, {}, [1], id="from an earlier release"),
+        pytest.param(("Ann", "Ann"), {}, {}, [2], id="both from an earlier release"),
+        pytest.param(("Ann", "Bob"), EARLY, LATE, [1, 2], id="two judges"),
+        pytest.param(("", ""), {}, {}, [1, 2], id="no names"),
+        pytest.param(("Ann", "Ann"), EARLY, LATE | {"criterion": "motion"}, [1, 2], id="two questions"),
+    ],
+)
+def test_of_a_judges_answers_from_two_browsers_the_newer_counts(store, capsys, names, first, second, counted):
+    assert call("judge", write_export(names[0], [1], [], **first), "--run", "out") == 0
+    assert call("judge", write_export(names[1], [2], [], **second), "--run", "out") == 0
+    assert list_counted_ids(store) == counted
+    notes = capsys.readouterr().err
+    assert ("also answered 1 of these pairs in another export, and only the newer" in notes) == (len(counted) == 1)
+    assert ("of which 0 count. Replaced by a newer answer: 1" in notes) == (counted == [1])
+
+
+def test_the_older_answer_counts_again_once_the_newer_is_removed_or_has_another_judge(store, capsys):
+    assert call("judge", write_export("Ann", [1], [], **EARLY), "--run", "out") == 0
+    assert call("judge", write_export("Ann", [2], [], **LATE), "--run", "out") == 0
+    assert call("judge", "--remove", "judgements.json", "--run", "out") == 0
+    assert "1 judgments of judgements.json removed" in capsys.readouterr().out
+    assert list_counted_ids(store) == [1]
+    assert call("judge", write_export("Ann", [2], [], **LATE), "--run", "out") == 0
+    Path(write_export("Ann B.", [2], [], **LATE)).rename("renamed.json")
+    assert call("judge", "renamed.json", "--run", "out") == 0
+    assert list_counted_ids(store) == [1, 2]
 
 
 @pytest.mark.parametrize("change", ["", "has_columns", "has_prompt_list", "has_imports", "edit", "score", "methods"])
