@@ -169,14 +169,18 @@ def locate(request: pytest.FixtureRequest) -> Iterator[Callable[[Path], str]]:
 
 @pytest.fixture(scope="module")  # A page that stays open keeps playing, and slows down all later tests.
 def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
-    """A headless browser that reaches only servers on this machine."""
+    with launch_browser(tmp_path_factory.mktemp("profile")) as chrome:
+        yield chrome
+
+
+def launch_browser(profile: Path) -> Chrome:
+    """Start a headless browser that reaches only servers on this machine."""
     selenium = pytest.importorskip("selenium.webdriver")
     binary, driver = shutil.which("chromium"), shutil.which("chromedriver")
     if binary is None or driver is None:
         skip_or_fail("Chromium or its driver")
     options = selenium.ChromeOptions()
     options.binary_location = binary
-    profile = tmp_path_factory.mktemp("profile")
     for switch in (
         *("headless=new", "no-sandbox", "disable-gpu", "no-first-run", "disable-background-networking"),
         *("disable-component-update", "disable-sync", "autoplay-policy=no-user-gesture-required"),
@@ -192,8 +196,7 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     chrome = selenium.Chrome(options=options, service=selenium.ChromeService(driver))
     chrome.set_script_timeout(115)  # axe is slow on a busy machine. Selenium itself gives up after 120 s.
-    yield chrome
-    chrome.quit()
+    return chrome
 
 
 @pytest.fixture
@@ -212,6 +215,13 @@ def serve(report: Path) -> Iterator[str]:
             yield f"http://127.0.0.1:{server.server_port}/{report.name}"
         finally:
             server.shutdown()
+
+
+@contextmanager
+def serve_without_videos(report: Path, folder: Path) -> Iterator[tuple[str, Callable[[], object]]]:
+    """Serve a copy of a page in `folder`. Yield its URL, and a function that adds its videos."""
+    with serve(Path(shutil.copy(report, folder))) as url:
+        yield url, partial(shutil.copytree, report.parent / "videos", folder / "videos")
 
 
 def open_page(

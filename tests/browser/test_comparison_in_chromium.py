@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import random
 import shutil
@@ -13,20 +14,26 @@ from bench.analysis.records.sources import gather
 from bench.human_eval.judgements import load_saved_judgements, save_exports
 from bench.reporting import write_report
 from bench.store.store import Store
-from tests.browser.conftest import open_page, open_study
+from tests.browser.conftest import launch_browser, open_page, open_study, serve_without_videos
 from tests.support.browser import (
     ENTER,
+    HOME,
+    RIGHT,
+    SPACE,
     act,
     click,
     download,
+    drag,
     find,
     is_in_window,
     press,
+    read_settled_times,
     reveal,
     texts,
     wait_for_script,
     wait_until,
 )
+from tests.support.sample_run import FPS, NUM_FRAMES
 
 pytestmark = pytest.mark.slow
 
@@ -68,7 +75,15 @@ def delete_all(page):
 
 
 def read_count(page):
-    return find(page, "#judge-count").text
+    return int(find(page, "#judge-count").get_property("textContent").split()[0])
+
+
+def read_pair(page):
+    return [video.get_attribute("src") for video in page.find_elements("css selector", "#judge video")]
+
+
+def is_playing(page):
+    return find(page, "#judge-play").get_attribute("aria-label") == "Pause"
 
 
 def export(page, results):
@@ -111,7 +126,7 @@ def test_the_report_exports_blind_answers_under_a_name_that_survives_a_reload(br
     assert not any(name in find(page, "#judge-stage").text for name in ("StreamingT2V", "FreeNoise", "Mine"))
     answer(page, "a", "tie", "b")
     page.refresh()
-    wait_until(lambda: read_count(page) == "3 answered")
+    wait_until(lambda: read_count(page) == 3)
     with download(page, tmp_path / "judgements.json"):
         click(page, "#judge-export")
     content = json.loads((tmp_path / "judgements.json").read_text())
@@ -129,13 +144,13 @@ def test_the_archive_takes_one_answer_per_double_click_or_repeated_key(browser, 
     press(page, "Abbot", ENTER)
     wait_for_script(page, ACCEPTS_ANSWER)
     act(page).double_click(find(page, "[data-answer=a]")).perform()
-    assert read_count(page) == "1 answered"
+    assert read_count(page) == 1
     wait_for_script(page, ACCEPTS_ANSWER)
     press(page, "bb")
-    assert read_count(page) == "2 answered"
+    assert read_count(page) == 2
     wait_for_script(page, ACCEPTS_ANSWER)
     press(page, "t")
-    assert read_count(page) == "3 answered, no pair left"
+    assert read_count(page) == 3
     assert import_answers(page, results) == ["a", "b", "tie"]
 
 
@@ -147,24 +162,23 @@ def test_keys_answer_only_a_pair_in_view(browser, study):
     click(page, "#judge summary")
     press(page, "a")
     click(page, "#judge summary")
-    assert read_count(page) == "0 answered"
+    assert read_count(page) == 0
     wait_for_script(page, ACCEPTS_ANSWER)
     reveal(page, "#judge-a")
     press(page, "a")
-    assert read_count(page) == "1 answered"
+    assert read_count(page) == 1
 
 
 def test_undo_shows_the_pair_again_and_takes_back_an_imported_answer(browser, archives, results):
-    def read_pair():
-        return [video.get_attribute("src") for video in page.find_elements("css selector", "#judge video")]
-
     page = start(browser, archives["comparison"])
-    first = read_pair()
+    first = read_pair(page)
     answer(page, "a")
-    assert read_pair() != first
+    assert read_pair(page) != first
     assert import_answers(page, results) == ["a"]
+    page.refresh()  # It shuffles the sides.
     click(page, "#judge-undo")
-    assert read_pair() == first
+    assert read_pair(page) == first
+    assert texts(page, "#judge-status") == ["Undid “A is better” on this pair."]
     assert import_answers(page, results) == []
 
 
@@ -174,9 +188,9 @@ def test_delete_all_takes_back_the_imported_answers_of_the_same_judge(browser, a
     assert import_answers(page, results) == ["a", "a"]
     click(page, "#judge-forget")
     page.switch_to.alert.dismiss()
-    assert read_count(page) == "2 answered"
+    assert read_count(page) == 2
     delete_all(page)
-    assert "your next export takes them back" in find(enter_name(page, " ANN"), "#judge-advice").text
+    assert "your next export takes them back" in find(enter_name(page, " ANN"), "#judge-status").text
     answer(page, "b")
     assert import_answers(page, results) == ["b"]
 
@@ -204,7 +218,7 @@ def test_a_new_name_starts_a_new_judge_and_the_page_says_so(browser, archives, r
         "“Anne” starts as a new judge. This browser keeps the answers of “ann”"
     )
     press(page, ENTER)
-    assert read_count(page) == "0 answered"
+    assert read_count(page) == 0
     answer(page, "b")
     assert import_by_judge(page, results) == [("anne", "b")]
 
@@ -213,44 +227,105 @@ def test_a_double_click_on_undo_removes_one_answer(browser, archives):
     page = start(browser, archives["comparison"])
     answer(page, "a", "b")
     act(page).double_click(find(page, "#judge-undo")).perform()
-    assert read_count(page) == "1 answered"
+    assert read_count(page) == 1
 
 
-def test_three_judges_share_a_browser_and_no_import_changes_the_answers_of_another(browser, archives, results):
-    generator = random.Random(0)
-    given = {"ann": [], "bob": [], "cy": []}
-    turns = generator.sample([*given] * 2, 6)
-    page = open_study(browser, archives["comparison"])
+def take_turn(page, name, given, generator, order, results):
+    """Let a judge take random steps. Update `given`, their answers in this browser, and yield each export with them."""
+    press(page, generator.choice([name, name.upper()]), ENTER)
+    for step in ["answer", *generator.sample(["answer", "undo", "reload", "export"], 2), "export"]:
+        if step == "answer" and len(given) < 3:
+            given.append((next(order), frozenset(read_pair(page)), generator.choice(["a", "b", "tie"])))
+            answer(page, given[-1][-1])
+        elif step == "undo" and given:
+            given.pop()
+            click(page, "#judge-undo")
+        elif step == "reload":
+            page.refresh()
+        elif step == "export":
+            yield list(given), export(page, results).read_bytes()
+    assert read_count(page) == len(given)
+    click(page, "#judge-change")
+
+
+def test_three_judges_share_two_browsers_and_each_counts_once_per_pair(browser, archives, results, tmp_path):
+    generator = random.Random(1)
+    given = {(name, number): [] for name in ("ann", "bob", "cy") for number in (0, 1)}
+    order = itertools.count()
     exports = []
-    for name in turns:
-        press(page, generator.choice([name, name.upper()]), ENTER)
-        for step in generator.sample(["answer", "answer", "undo", "reload", "export", "export"], 5):
-            if step == "answer" and len(given[name]) < 3:
-                given[name].append(generator.choice(["a", "b", "tie"]))
-                answer(page, given[name][-1])
-            elif step == "undo" and given[name]:
-                given[name].pop()
-                find(page, "#judge-undo").click()
-            elif step == "reload":
-                page.refresh()
-            elif step == "export" and find(page, "#judge-export").is_enabled():
-                exports.append((name, sorted(given[name]), export(page, results).read_bytes()))
-        assert read_count(page).startswith(f"{len(given[name])} answered")
-        find(page, "#judge-change").click()
-    assert {name for name, _, _ in exports} == set(given)
+    with launch_browser(tmp_path / "profile") as other:
+        pages = [open_study(own, archives["comparison"]) for own in (browser, other)]
+        for name, number in generator.sample([*given, ("ann", 0)], 7):
+            turn = take_turn(pages[number], name, given[name, number], generator, order, results)
+            exports += [((name, number), answers, content) for answers, content in turn]
     assert any(json.loads(content)["taken_back"] for _, _, content in exports)
+    assert len(given["ann", 0]) + len(given["ann", 1]) > 3  # However the pairs are shuffled, Ann repeats one.
 
-    # Whatever the order and the paths of the imports, each judge counts with their latest export so far.
-    for _ in range(5):
+    # Whatever the order and the paths of the imports, the latest export of each judge and browser so far decides.
+    for _ in range(3):
         shutil.rmtree(results.path / "judgements", ignore_errors=True)
         imported = []
-        for number in generator.choices(range(len(exports)), k=2 * len(exports)):
-            path = results.path.parent / generator.choice(["first.json", "second.json"])
-            path.write_bytes(exports[number][2])
-            imported.append(number)
-            latest = {name: answers for name, answers, _ in (exports[index] for index in sorted(imported))}
+        for index in generator.sample([*range(len(exports))] * 2, 2 * len(exports)):
+            path = tmp_path / generator.choice(["first.json", "second.json"])
+            path.write_bytes(exports[index][2])
+            imported.append(index)
+            latest = {place: answers for place, answers, _ in (exports[own] for own in sorted(imported))}
+            rows = sorted((*row, name) for (name, _), answers in latest.items() for row in answers)
+            newest = {(name, pair): choice for _, pair, choice, name in rows}
             counted = sorted((judgement.judge, judgement.answer) for judgement in import_file(path, results))
-            assert counted == sorted((name, choice) for name, answers in latest.items() for choice in answers)
+            assert counted == sorted((name, choice) for (name, _), choice in newest.items())
+
+
+def test_space_pauses_after_any_button_and_presses_none(browser, study, locate, tmp_path):
+    page = start(browser, locate(study))
+    answer(page, "a")
+    page.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(tmp_path)})
+    for operate, count in (
+        (lambda: click(page, "[data-answer=b]"), 2),
+        (lambda: click(page, "#judge-undo"), 1),
+        (lambda: find(page, "[data-answer=tie]").send_keys(ENTER), 2),
+        (lambda: click(page, "#judge-export"), 2),
+    ):
+        wait_for_script(page, ACCEPTS_ANSWER)
+        operate()
+        wait_for_script(page, ACCEPTS_ANSWER)
+        was_playing = is_playing(page)
+        press(page, SPACE)
+        assert (read_count(page), is_playing(page)) == (count, not was_playing)
+
+
+def test_one_seek_bar_controls_both_videos_and_the_page_counts_the_pairs(browser, archives, locate, results):
+    page = start(browser, locate(archives["comparison"]))
+    answer(page, "a")
+    assert texts(page, "#judge-count, #judge-position") == ["1 of 3 answered", "Pair 2 of 3"]
+    drag(page, "#judge-scrub", 0.1, 0.51)
+    assert read_settled_times(page, "#judge video") == pytest.approx([(NUM_FRAMES // 2 + 0.5) / FPS] * 2)
+    press(page, HOME, RIGHT)
+    assert read_settled_times(page, "#judge video") == pytest.approx([1.5 / FPS] * 2)
+    assert texts(page, "#judge .time") == ["0.5 s / 12.0 s"]
+    for target in ("#judge-play", "#judge-b video"):
+        click(page, target)
+        assert is_playing(page)
+        click(page, target)
+        assert not is_playing(page)
+    export(page, results)
+    assert find(page, "#judge-status").text.startswith(
+        "Exported 1 answer to judgements-Ann.json. 2 pairs without an answer will not count."
+    )
+
+
+def test_a_served_pair_that_fails_to_load_takes_an_answer_only_after_a_retry(browser, archives, tmp_path):
+    with serve_without_videos(archives["comparison"], tmp_path) as (url, add_videos):
+        page = start(browser, url, width=390, height=664)
+        wait_for_script(page, "return [...document.querySelectorAll('video')].every((video) => video.error)")
+        assert is_in_window(page, find(page, ".retry"))
+        assert "Unpack" not in find(page, "#judge").text
+        press(page, "a")
+        assert read_count(page) == 0
+        add_videos()
+        click(page, ".retry")
+        answer(page, "a")
+        assert (read_count(page), texts(page, ".retry")) == (1, [])
 
 
 def test_two_tabs_answer_each_pair_once(browser, archives, locate, results):
@@ -260,11 +335,11 @@ def test_two_tabs_answer_each_pair_once(browser, archives, locate, results):
         enter_name(open_page(browser, url), "Ann")
         answer(page, "b", "b")
         browser.switch_to.window(first)
-        wait_until(lambda: read_count(page) == "2 answered")
+        wait_until(lambda: read_count(page) == 2)
         answer(page, "a")
-        assert read_count(page) == "3 answered, no pair left"
+        assert read_count(page) == 3
         browser.switch_to.window(second)
-        wait_until(lambda: read_count(page) == "3 answered, no pair left")
+        wait_until(lambda: read_count(page) == 3)
         click(page, "#judge-undo")  # Each tab undoes its own answer.
         assert import_answers(page, results) == ["a", "b"]
 
@@ -301,7 +376,7 @@ def test_the_answers_of_an_earlier_release_stay_with_their_judges(browser, archi
 def test_unnamed_answers_of_an_earlier_release_wait_for_their_judge(browser, archives, results):
     answers = [("1", 0, "a"), ("2", 0, "tie"), ("3", 1, "b")]  # Two tabs could answer the same pair.
     page = store_as_earlier_release(browser, archives["comparison"], answers, {", taken back": ["4"]})
-    assert read_count(enter_name(page, "Bob")) == "0 answered"
+    assert read_count(enter_name(page, "Bob")) == 0
     click(page, "#judge-change", "#judge-claim")
     assert read_export(enter_name(page, "Ann"), results) == (["2", "3"], "4 1")
     click(page, "#judge-change")
@@ -311,19 +386,21 @@ def test_unnamed_answers_of_an_earlier_release_wait_for_their_judge(browser, arc
 def test_an_archive_without_its_videos_takes_no_answer(browser, archives, tmp_path):
     shutil.copy(archives["comparison"], tmp_path)
     page = start(browser, tmp_path / "index.html")
-    wait_until(lambda: "Unpack" in find(page, "#judge-warning").text)
+    wait_until(lambda: "Unpack" in find(page, "#judge-load-failure").text)
     click(page, "[data-answer=a]")
-    assert read_count(page) == "0 answered"
+    assert read_count(page) == 0
 
 
 @pytest.mark.parametrize(("width", "height"), [(1280, 720), (390, 664)])
 def test_start_shows_each_video_above_its_button(browser, study, width, height):
     page = start(browser, study, width=width, height=height)
+    assert is_in_window(page, find(page, "#judge-play"))
     for side in "ab":
         video, button = find(page, f"#judge-{side} video"), find(page, f"[data-answer={side}]")
         assert is_in_window(page, video)
         assert is_in_window(page, button)
         assert (button.rect["x"], button.rect["width"]) == (video.rect["x"], video.rect["width"])
+        assert video.rect["width"] > min(0.8 * width, 380)
         assert 0 < button.rect["y"] - video.rect["y"] - video.rect["height"] < 20
 
 

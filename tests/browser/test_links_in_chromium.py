@@ -17,7 +17,7 @@ from bench.reporting import write_report
 from bench.reporting.html.transcode import encode_preview, wrap_rgb_frames
 from bench.store.file_operations import file_digest
 from bench.store.store import Store
-from tests.browser.conftest import open_page, serve
+from tests.browser.conftest import open_page, serve, serve_without_videos
 from tests.support.browser import (
     ENTER,
     SPACE,
@@ -30,6 +30,7 @@ from tests.support.browser import (
     reveal,
     texts,
     wait_for_script,
+    wait_for_videos,
     wait_until,
 )
 from tests.support.series.events import FPS, JOINS, LENGTH, make_jumping_run
@@ -54,6 +55,8 @@ const link = document.querySelectorAll("header a, nav a, main a")[arguments[0]];
 for (const details of document.querySelectorAll("details")) if (details.contains(link)) details.open = true;
 return link;
 """
+
+READ_TABLE_TOP = "return document.querySelector('#table table').getBoundingClientRect().top"
 
 READ_TOP = """
 const link = document.querySelectorAll("header a, nav a, main a")[arguments[0]];
@@ -190,6 +193,41 @@ def test_back_from_a_video_keeps_the_order_of_a_sorted_table(browser, external):
     assert texts(page, "#videos tbody th") == order
     assert find(page, "#videos [aria-sort]").get_attribute("aria-sort") == "descending"
     assert page.switch_to.active_element.text == "original"
+
+
+def test_back_twice_returns_to_the_sorted_table_and_no_video_plays_out_of_sight(browser, study, locate):
+    page = open_page(browser, locate(study), width=1280, height=500)
+    find(page, "nav [href='#table']").click()
+    click(page, *["#table thead th:nth-child(2) button"] * 2)
+    order, top = texts(page, "#table tbody th"), page.execute_script(READ_TABLE_TOP)
+    find(page, "nav [href='#scorecard']").click()
+    click(page, ".lane[data-method=steady]", ".further-finding a[href^='#compare']")
+    wait_for_script(page, "return compareClock.playing")
+    page.back()
+    page.back()
+    wait_until(lambda: page.execute_script(READ_TABLE_TOP) == pytest.approx(top, abs=1))
+    assert texts(page, "#table tbody th") == order
+    wait_for_script(page, "return !compareClock.playing")
+
+    click(page, ".lane[data-method=blurry]", "#failures-blurry .play")
+    wait_for_script(page, "return document.querySelector('.playback video').played.length")
+    page.execute_script("document.querySelector('.playback video').loop = true")
+    find(page, "nav [href='#details']").click()
+    wait_for_script(page, "return document.querySelector('.playback video').paused")
+
+
+def test_the_served_players_and_clips_offer_a_retry(browser, study, tmp_path):
+    with serve_without_videos(study, tmp_path) as (url, add_videos):
+        page = open_page(browser, url)
+        click(page, ".lane[data-method=blurry]", "#failures-blurry .play")
+        wait_until(lambda: texts(page, ".retry") == ["Retry"] * 2)
+        wait_for_script(page, "return [...document.querySelectorAll('#grid video')].every((video) => video.error)")
+        add_videos()
+        click(page, ".playback .retry")
+        wait_for_script(page, "return document.querySelector('.playback video').played.length")
+        click(page, "#compare .retry")
+        wait_for_videos(page)
+        assert texts(page, ".retry") == []
 
 
 def test_a_served_page_downloads_its_markdown_table(browser, table_1_page, tmp_path):

@@ -17,7 +17,7 @@ from bench.store.records import StoredScore
 from metrics.api import MetricInfo
 from tests.browser.conftest import open_page, skip_or_fail
 from tests.support import stores
-from tests.support.browser import click, find, texts, wait_until
+from tests.support.browser import click, find, texts, wait_for_script
 
 pytestmark = pytest.mark.slow
 
@@ -97,16 +97,30 @@ def test_a_wide_and_long_table_is_printed_with_all_cells_and_their_headers(brows
         assert not page.find_elements("css selector", ".printed")
 
 
-def test_table_1_is_printed_with_legible_means_and_curves_across_the_page(browser, table_1_page, tmp_path):
+def test_table_1_is_printed_with_legible_means(browser, table_1_page, tmp_path):
     page = open_page(browser, table_1_page)
     cells = texts(page, ".table1 tbody :is(.mean, .interval)")
     sheets = print_pages(page, tmp_path)
     assert [cell for cell in cells if cell not in read_text(*sheets)] == []
     assert read_font_pixels(sheets, cells[0]) >= 12
 
-    # The figure has no text in the PDF. Chromium chooses its source and styles for the width of an upright page.
-    page = open_page(browser, table_1_page, width=720)
-    page.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
-    figure = find(page, ".panels img")
-    wait_until(lambda: figure.get_property("currentSrc").endswith("/curves.svg"))
-    assert figure.size["width"] > 700
+
+@pytest.mark.parametrize("name", ["table_1_page", "study"])
+def test_a_phone_prints_the_pages_of_a_desktop_with_whole_charts_and_names_the_closed_sections(
+    browser, request, name, tmp_path
+):
+    printed = []
+    for width in (1400, 390):
+        page = open_page(browser, request.getfixturevalue(name), width=width, height=400)
+        wait_for_script(
+            page, "return [...document.images].every((image) => image.loading === 'lazy' || image.complete)"
+        )
+        printed.append([read_text(sheet) for sheet in print_pages(page, tmp_path)])
+    assert printed[0] == printed[1]
+    for heading in texts(page, "h2"):
+        (sheet, *_) = [text for text in printed[1] if " ".join(heading.split()) in text]
+        assert not sheet.endswith(heading)
+    assert "Every video (closed, and not printed)" in " ".join(printed[1])
+    assert page.execute_script(
+        "return [...document.querySelectorAll('section > * > figure img')].every((i) => i.complete)"
+    )

@@ -10,9 +10,9 @@ import pytest
 from bench.analysis.records.sources import gather
 from bench.human_eval.review_import import import_review
 from bench.reporting import write_report
-from bench.store.reviews import read_review, restore_answers
+from bench.store.reviews import merge_reviews, read_review, restore_answers
 from bench.store.store import Store
-from tests.browser.conftest import AXE, open_page, open_study, skip_or_fail
+from tests.browser.conftest import AXE, open_page, open_study, serve_without_videos, skip_or_fail
 from tests.support.browser import (
     END,
     ENTER,
@@ -145,7 +145,7 @@ def test_every_control_of_the_player_selects_a_frame_or_a_speed(review):
         press(review, key)
         assert read_frame(review) == frame
     for speed in (4, 2, 1):
-        click(review, f"[data-speed='{speed}']")
+        click(review, f"#review [data-speed='{speed}']")
         assert review.execute_script(SPEED) == speed
     for toggle in (
         lambda: click(review, "#review-play"),
@@ -247,19 +247,74 @@ def test_without_storage_the_review_warns_and_still_exports(browser, archives, t
     assert export(page, tmp_path) == [("none", None, "")]
 
 
-def test_a_mark_that_was_not_saved_is_kept_unless_it_is_undone(review, tmp_path):
-    press(review, "n", ENTER, "n", ENTER, "c", "no mark yet", ESCAPE)
-    press(review, PAGE_UP, RIGHT, "f", PAGE_UP, RIGHT, RIGHT, "l", "u", PAGE_DOWN, PAGE_DOWN)
-    assert find(review, "#review-comment").get_property("value") == "no mark yet"
-    press(review, "b")
+def read_form(page):
+    return texts(page, "[data-kind][aria-pressed=true] b"), find(page, "#review-comment").get_property("value")
+
+
+def test_a_draft_survives_a_reload_and_another_video_but_only_save_stores_it(review, tmp_path):
+    press(review, "n", ENTER, "c", "no mark yet")
     review.refresh()
-    press(review, "n")
-    assert export(review, tmp_path) == [
-        ("none", None, ""),
-        ("freeze", 1, ""),
-        ("broken", 0, "no mark yet"),
-        ("none", None, ""),
+    assert read_form(review) == ([], "no mark yet")
+    press(review, "r")
+    review.refresh()
+    assert read_form(review) == (["Reset"], "no mark yet")
+    assert enter(review, PAGE_DOWN) == "Finished prompts: 0 of 3 · video 2 of 2"
+    press(review, PAGE_UP, "f")
+    review.refresh()
+    assert read_form(review) == (["Freeze"], "")
+    assert export(review, tmp_path) == [("none", None, "")]
+    assert find(review, "#review-status").text.startswith(
+        "Exported 1 answer to review-Cy.json. Finished prompts: 0 of 3. 1 answer will not count until you review all "
+        "videos of the same prompt. The file lacks 2 drafts that you have not saved."
+    )
+    click(review, "#review-change")
+    press(review, "Di", ENTER)
+    assert read_form(review) == ([], "")
+    click(review, "#review-change")
+    press(review, "Cy", ENTER, "u", PAGE_DOWN, "b", ENTER)
+    assert export(review, tmp_path) == [("none", None, ""), ("broken", 0, "no mark yet")]
+    assert "will not count" not in find(review, "#review-status").text
+    assert "draft" not in find(review, "#review-status").text
+
+
+def test_undo_reverts_one_save_at_a_time_and_says_which(review, tmp_path):
+    press(review, HOME, RIGHT, "l", "c", "again", ENTER, "n", "c", "fine", ENTER)
+    press(review, PAGE_UP, PAGE_UP, RIGHT, "f", "c", END, "?", ENTER)
+    export(review, tmp_path)
+    revised = read_review(tmp_path / "review.json")
+    review.refresh()
+    click(review, "#review-undo")
+    assert texts(review, "#review-status") == [
+        "Undid “freeze at 1.0 s: again?”. Your answer is “loop at 0.5 s: again” again."
     ]
+    assert export(review, tmp_path) == [("loop", 1, "again"), ("none", None, "fine")]
+    (merged,) = merge_reviews([read_review(tmp_path / "review.json"), revised])
+    assert merged.answers[0].kind == "loop"
+    click(review, "#review-undo")
+    assert read_form(review) == ([], "fine")
+    assert export(review, tmp_path) == [("loop", 1, "again"), ("withdrawn", None, "")]
+
+
+def test_the_stored_answers_of_an_earlier_release_can_be_revised_and_undone(browser, archives, tmp_path):
+    page = open_study(browser, archives["review"])
+    stored = {}
+    for second, video in enumerate(json.loads(find(page, "#review-data").get_attribute("textContent"))["prompts"][0]):
+        fields = {"kind": "loop", "frame": 2, "comment": "old", "time": f"2026-01-01T00:00:0{second}.000Z"}
+        stored[video["id"]] = {"video": video["id"], "frames": video["frames"], **fields}
+    page.execute_script("localStorage.setItem('longvideo-bench review by cy', arguments[0])", json.dumps(stored))
+    press(page, "Cy", ENTER, PAGE_UP, PAGE_UP, "n", ENTER, "u", "u")
+    assert export(page, tmp_path) == [("loop", 2, "old"), ("withdrawn", None, "")]
+
+
+def test_a_retry_loads_a_served_video_and_keeps_the_comment(browser, archives, tmp_path):
+    with serve_without_videos(archives["review"], tmp_path) as (url, add_videos):
+        page = open_study(browser, url)
+        press(page, "Cy", ENTER, "c", "wait", ESCAPE)
+        wait_for_script(page, "return document.querySelector('.retry')")
+        add_videos()
+        click(page, ".retry")
+        press(page, END)
+        assert (read_frame(page), read_form(page)) == (NUM_FRAMES - 1, ([], "wait"))
 
 
 @pytest.mark.parametrize(("width", "height"), [(390, 664), (844, 390)])

@@ -34,7 +34,8 @@ def test_no_column_is_cut_off_and_the_curves_suit_the_width(browser, table_1_pag
     assert "median 1.00" in visible
     assert "1/3 videos" in visible
     source = page.execute_async_script(
-        "const image = document.querySelector('.panels img'); image.decode().then(() => arguments[0](image.currentSrc))"
+        "const image = [...document.querySelectorAll('.panels img')].find((own) => own.checkVisibility());"
+        "image.decode().then(() => arguments[0](image.currentSrc))"
     )
     assert source.endswith(f"/{figure}")
     assert page.get_log("browser") == []

@@ -39,7 +39,10 @@ from bench.store.records import describe_status
 from metrics.api import MetricInfo
 from metrics.cards import MetricCard, load_cards
 
-STUDY_SCRIPTS = ("storage.js", "people.js", "earlier_answers.js", "judge.js", "review.js")
+STUDY_SCRIPTS = (
+    *("storage.js", "people.js", "study_input.js", "study_player.js"),
+    *("earlier_answers.js", "judge.js", "review_answers.js", "review.js"),
+)
 """The scripts of the blind studies, which need `players.js`."""
 
 SCRIPTS = ("tables.js", "print.js", "players.js", "failures.js", "compare.js", *STUDY_SCRIPTS, "links.js")

@@ -12,13 +12,29 @@ if (pageData) {
   const clock = new Clock(onFrame);
   let items = [];
   let sliderItems = [];
-  let userInteracted = false;
   let chosenVideo = null; // The video of the link or the mark that the reader followed last.
 
   const titles = pageData.methods.map((method) => [method.name, method.title]);
   const findChosenItem = () => items.find((item) => item.video === chosenVideo);
   const listOpenStrips = () => [...document.querySelectorAll(".filmstrips[open] .filmstrip")];
-  const createItem = (video) => ({ video, element: createVideoElement(video, pageData.methods[video.method].title) });
+
+  function createItem(video) {
+    const element = createVideoElement(video, pageData.methods[video.method].title);
+    element.addEventListener("error", showLoadFailure);
+    return { video, element };
+  }
+
+  function showLoadFailure() {
+    const hasFailed = clock.items.some(({ element }) => element.error);
+    $("load-failure").replaceChildren(...(hasFailed ? describeLoadFailure(retry) : []));
+  }
+
+  function retry() {
+    items = items.filter(({ element }) => !element.error);
+    sliderItems = [];
+    draw();
+    $("play").focus({ preventScroll: true });
+  }
 
   function setOptions(element, pairs) {
     element.replaceChildren(...pairs.map(([value, text]) => createElement("option", { value }, text)));
@@ -189,6 +205,7 @@ if (pageData) {
     placeDivider();
     const all = [...items, ...sliderItems];
     if (!haveSameElements(all, clock.items)) clock.show(all);
+    showLoadFailure();
     $("scrub").max = clock.frames - 1;
     onFrame(clock.frame);
   }
@@ -232,7 +249,6 @@ if (pageData) {
   function restoreFromUrl() {
     if (!location.hash.startsWith("#compare?")) return false;
     const params = new URLSearchParams(location.hash.slice("#compare?".length));
-    userInteracted = true;
     const video = pageData.videos.find((v) => v.key === params.get("v"));
     if (video) Object.assign(state, { promptIndex: video.prompt, seed: video.seed });
     if (pageData.prompts[params.get("p")]) state.promptIndex = Number(params.get("p"));
@@ -269,19 +285,8 @@ if (pageData) {
     $("play").focus({ preventScroll: true });
   }
 
-  // Play the videos while they are on the screen, until the user takes over.
-  function playWhileVisible() {
-    const observer = new IntersectionObserver((entries) => {
-      if (userInteracted) observer.disconnect();
-      else if (entries.at(-1).isIntersecting) clock.play();
-      else clock.pause();
-    });
-    observer.observe($("grid"));
-  }
-
   function onControl(element, eventType, action) {
     element.addEventListener(eventType, (event) => {
-      userInteracted = true;
       action(event);
       if (eventType !== "input") saveToUrl();
     });
@@ -310,13 +315,15 @@ if (pageData) {
   onControl($("play"), "click", () => clock.toggle());
   onControl($("back"), "click", () => clock.step(-1));
   onControl($("forth"), "click", () => clock.step(1));
+  // After a click on a step, Space plays the videos instead of repeating the step.
+  for (const id of ["back", "forth"]) $(id).addEventListener("click", (event) => event.detail && $("play").focus({ preventScroll: true }));
   onControl($("speed"), "change", () => clock.setRate(Number($("speed").value)));
   onControl($("loop"), "change", () => (clock.loop = $("loop").checked));
 
   // Return whether a key is meant for the players, and neither for the focused element nor for scrolling.
   function isForPlayers({ key, target }) {
     const consumers = key === " " ? "input:not([type=range]), select, button, summary" : "input, select, .scroll";
-    if (target.closest(`${consumers}, .playback`)) return false;
+    if (target.closest(`${consumers}, .playback, #judge`)) return false;
     const hasComeToPlayers = scrollY > 0 || $("compare").contains(target);
     return hasComeToPlayers && (target === $("scrub") || clock.items.some(({ element }) => isInView(element)));
   }
@@ -325,7 +332,6 @@ if (pageData) {
     if (!action || hasModifier(event) || !isForPlayers(event)) return;
     event.preventDefault();
     if (event.repeat && event.key === " ") return;
-    userInteracted = true;
     action();
     saveToUrl();
   });
@@ -336,7 +342,6 @@ if (pageData) {
     event.preventDefault();
     const { key } = link.closest("[data-key]").dataset;
     const video = pageData.videos.find((candidate) => candidate.key === key);
-    userInteracted = true;
     chosenVideo = video;
     clock.pause(toClockFrame(video, Number(link.dataset.frame)));
     saveToUrl();
@@ -348,6 +353,6 @@ if (pageData) {
     selectPrompt(groups.find((group) => group.open).dataset.prompt);
     // Every model looks fine in its first frame, so the players open on the last one. Play starts from the beginning.
     clock.seek(clock.frames - 1);
-    if ("autoplay" in $("grid").dataset && !matchMedia("(prefers-reduced-motion: reduce)").matches) playWhileVisible();
+    clock.isSuspended = "autoplay" in $("grid").dataset && !matchMedia("(prefers-reduced-motion: reduce)").matches;
   }
 }

@@ -18,16 +18,18 @@ function playLink(link) {
       "The video is unavailable, or this browser cannot play its format. Open it in a video player such as VLC: ",
       createElement("code", { class: "paste" }, path),
     );
+    if (link.protocol !== "file:") playback.append(createRetryButton(() => playLink(link)));
     playback.scrollIntoView({ block: "nearest" });
   });
   video.addEventListener("loadedmetadata", () => playback.scrollIntoView({ block: "nearest" }));
+  video.addEventListener("playing", () => watchVisibility([video], (isVisible) => isVisible || video.pause()), { once: true });
   video.muted = true;
   video.autoplay = true;
   loadVideo(video, link.href);
   const item = link.closest("li");
   (item ?? videoDialog).append(playback);
   if (item) video.focus({ preventScroll: true });
-  else videoDialog.showModal();
+  else if (!videoDialog.open) videoDialog.showModal();
 }
 
 videoDialog.addEventListener("close", () => videoDialog.querySelector(".playback")?.remove());

@@ -7,9 +7,9 @@ if (document.getElementById("judge-data")) {
   const getName = (video) => video.key ?? video.id;
   // An answer that comes sooner after a pair appears was meant for the previous pair.
   const MIN_VIEWING_MS = 500;
-  const answerButtons = document.querySelectorAll("#judge [data-answer]");
+  const answerButtons = [...document.querySelectorAll("#judge [data-answer]")];
   const idsFromThisTab = new Set();
-  const clock = new Clock(() => {});
+  const player = new StudyPlayer({ study: "judge", loop: true, retry: () => goToPair(pair) });
   const container = document.getElementById("judge");
   let pair = null;
   let pairShownAt = 0;
@@ -67,7 +67,9 @@ if (document.getElementById("judge-data")) {
 
   function showProgress() {
     const count = loadAnswers().length;
-    $("count").textContent = `${count} answered${pair ? "" : ", no pair left"}`;
+    const numAnswered = pairs.length - listOpenPairs().length;
+    $("count").textContent = `${numAnswered} of ${pairs.length} answered`;
+    $("position").textContent = `Pair ${numAnswered + 1} of ${pairs.length}`;
     $("undo").disabled = $("forget").disabled = !count;
     $("export").disabled = !count && !loadTakenBack().length;
   }
@@ -83,60 +85,70 @@ if (document.getElementById("judge-data")) {
   }
   function advise() {
     if (!judge.name) return "";
-    if (!pair) return "Click “Export JSON” to save your answers in a file.";
+    if (!pair) return "No pair is left. Click “Export JSON” to save your answers in a file.";
     const hasRemovedAll = !loadAnswers().length && loadTakenBack().length;
     return hasRemovedAll ? "Your earlier answers were removed. If you had sent them, your next export takes them back." : "";
   }
+  // The shorter video of a pair stops at its last frame, which must not be mistaken for a freeze.
+  function createLabel(side, video) {
+    const formatLength = ({ frames, fps }) => formatSeconds(frames, fps);
+    const isShorter = formatLength(video) !== formatLength(player.clock);
+    return createElement("h3", {}, isShorter ? `${side}, ends at ${formatLength(video)}` : side);
+  }
   function showPair(videos = listOpenPairs()[0]) {
     pair = (judge.name && videos) || null;
-    clock.pause();
+    player.clear();
     acceptAnswers(false);
     showProgress();
     $("stage").hidden = !pair;
-    $("advice").textContent = advise();
+    $("status").textContent = advise();
     $("warning").textContent = judge.name && describeStorageProblem();
     if (!pair) return;
-    const items = pair.map((video, side) => ({ video, element: createVideoElement(video, side ? "Video B" : "Video A") }));
-    $("a").replaceChildren(createElement("h3", {}, "A"), items[0].element);
-    $("b").replaceChildren(createElement("h3", {}, "B"), items[1].element);
-    $("prompt").textContent = pair[0].texts.map(([, text]) => text).join(" → ");
-    for (const { element } of items) {
-      element.addEventListener("error", () => {
-        if (element.isConnected) $("warning").textContent = UNPLAYABLE_MESSAGE;
-      });
-    }
-    waitForViewing(items.map(({ element }) => element));
-    clock.show(items);
-    clock.seek(0);
-    clock.play();
+    const [a, b] = pair;
+    const elements = player.show({ "Video A": a, "Video B": b });
+    $("a").replaceChildren(createLabel("A", a), elements[0]);
+    $("b").replaceChildren(createLabel("B", b), elements[1]);
+    $("stage").classList.toggle("wide", a.width >= a.height);
+    waitForViewing(elements);
+    player.clock.play();
     pairShownAt = performance.now();
+  }
+
+  // Show a pair, bring it into view, and let the keys control it.
+  function goToPair(videos) {
+    showPair(videos);
+    if (!judge.name) return;
+    $("stage").focus({ preventScroll: true });
+    for (const part of pair ? ["controls", "pair"] : ["session"]) $(part).scrollIntoView({ block: "nearest" });
   }
 
   function start() {
     adoptEarlierAnswers();
     shufflePairs();
-    showPair();
-    if (!judge.name) return;
-    $("stage").focus({ preventScroll: true });
-    $("stage").scrollIntoView({ block: "nearest" });
+    goToPair();
   }
   function submitAnswer(choice) {
-    if (!pair || !acceptsAnswer || clock.items.some(({ element }) => element.error)) return;
+    if (!pair || !acceptsAnswer || player.hasFailed) return;
     const randomBytes = [...crypto.getRandomValues(new Uint8Array(8))];
     const id = randomBytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
     const seconds = Math.round((performance.now() - pairShownAt) / 100) / 10;
     idsFromThisTab.add(id);
     const [a, b] = pair;
     const content = a.key ? { a_video: a.id, b_video: b.id } : {}; // A key may later belong to another video.
-    saveAnswers([...loadAnswers(), { id, a: getName(a), b: getName(b), answer: choice, seconds, ...content }]);
-    showPair();
+    const time = createTimestamp(loadAnswers());
+    saveAnswers([...loadAnswers(), { id, a: getName(a), b: getName(b), answer: choice, seconds, time, ...content }]);
+    goToPair();
   }
-  // Undo this tab's last answer, or the last stored answer if this tab has none, and show its pair again.
+  // Undo this tab's last answer, or the last stored answer if this tab has none, and show its pair on the same sides.
   function undo() {
     const stored = loadAnswers();
     const last = stored.findLast((answer) => idsFromThisTab.has(answer.id)) ?? stored.at(-1);
     saveAnswers(stored.filter((answer) => answer !== last));
-    showPair(last && pairs.find((videos) => identifyPair(videos) === identifyAnswer(last)));
+    const videos = pairs.find((candidate) => identifyPair(candidate) === identifyAnswer(last));
+    if (videos && getName(videos[0]) !== last.a) videos.reverse();
+    goToPair(videos);
+    const label = answerButtons.find(({ dataset }) => dataset.answer === last.answer).textContent;
+    judge.say(`Undid “${label}” on ${videos ? "this pair" : "a pair that this page no longer has"}.`);
   }
   // Whoever deletes the answers may be clearing the page for another person, so it then asks for a name.
   function deleteAnswers() {
@@ -150,18 +162,21 @@ if (document.getElementById("judge-data")) {
   }
   function exportAnswers() {
     const content = { run, judge: judge.name, answers: loadAnswers(), taken_back: loadTakenBack().join(" ") };
-    judge.download("judgements", { format: "longvideo-bench judgements 1", ...content });
-    $("advice").textContent = "Send the downloaded file to the author of this study. If another person is next, click “Change judge”.";
+    const numOpen = listOpenPairs().length;
+    judge.export("judgements", { format: "longvideo-bench judgements 1", ...content }, content.answers.length, [
+      numOpen ? `${countNoun(numOpen, "pair")} without an answer will not count.` : "You have answered every pair.",
+      "If another person is next, click “Change judge”.",
+    ]);
   }
 
   const actions = { undo, forget: deleteAnswers, export: exportAnswers };
   for (const [name, action] of Object.entries(actions)) $(name).addEventListener("click", action);
   for (const button of answerButtons) button.addEventListener("click", () => submitAnswer(button.dataset.answer));
-  ignoreRepeatedPresses(container);
+  guardButtons(container, $("stage"));
   addEventListener("keydown", (event) => {
-    const choice = { a: "a", b: "b", t: "tie" }[readShortcut(event)];
-    if (!choice || event.repeat || hasModifier(event) || event.target.closest("input, select")) return;
-    if (isInView($("a"))) submitAnswer(choice);
+    if (!pair || ![$("a"), $("b")].some(isInView) || event.target.closest("input:not(#judge-scrub), select, dialog")) return;
+    const votes = { a: () => submitAnswer("a"), b: () => submitAnswer("b"), t: () => submitAnswer("tie") };
+    runShortcut(event, { ...player.listShortcuts(event), ...votes });
   });
   // Follow the other tabs. If one of them has answered the shown pair, go on to the next.
   addEventListener("storage", () => {
@@ -172,7 +187,7 @@ if (document.getElementById("judge-data")) {
 
   // The report has the comparison in a collapsed block, which loads and plays nothing.
   const isOpen = () => !container.matches("details:not([open])");
-  const openOrClose = () => (isOpen() ? judge.resume() : clock.pause());
+  const openOrClose = () => (isOpen() ? judge.resume() : player.clock.pause());
   container.addEventListener("toggle", openOrClose);
   openOrClose();
 }

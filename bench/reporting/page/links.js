@@ -10,7 +10,10 @@ if (isServed) {
 }
 
 const pageLinks = [...document.querySelectorAll("header a, nav a, main a")];
+const anchors = [...document.querySelectorAll("header a, main :is(a, h2, h3, summary, tr, figure, #grid)")];
 const collapsibleParts = [...document.querySelectorAll("details:not(.filmstrips, #wipe-box)")]; // The URL has the others.
+
+const isShown = (element) => element.getClientRects().length > 0 && !element.closest("details:not([open]) > :not(summary)");
 
 // Show the element that the URL points to, and expand it if it is collapsed.
 function showTarget() {
@@ -20,9 +23,17 @@ function showTarget() {
 }
 
 // The browser alone would return to a distance from the top, although the content above the link may have changed.
-function returnToLink({ linkIndex, linkTop, pageTop }) {
-  scrollTo(0, pageTop); // This is the only step that counts for the links of the navigation bar, which never move.
-  scrollBy(0, pageLinks[linkIndex].getBoundingClientRect().top - linkTop);
+// The navigation bar never moves, so the place of its links is that of the content below it.
+function findAnchor(link) {
+  if (!link.closest("nav")) return link;
+  const measureDistance = (element) => Math.abs(element.getBoundingClientRect().top - innerHeight / 3);
+  return anchors.filter(isShown).reduce((a, b) => (measureDistance(b) < measureDistance(a) ? b : a));
+}
+
+function returnToLink({ linkIndex, anchorIndex, anchorTop, pageTop }) {
+  scrollTo(0, pageTop); // This is the only step that counts if the anchor has been hidden since.
+  const anchor = anchors[anchorIndex];
+  if (anchor && isShown(anchor)) scrollBy(0, anchor.getBoundingClientRect().top - anchorTop);
   pageLinks[linkIndex].focus({ preventScroll: true });
 }
 
@@ -31,8 +42,9 @@ addEventListener("click", (event) => {
   const linkIndex = pageLinks.indexOf(link);
   if (linkIndex < 0 || event.defaultPrevented || opensElsewhere(event)) return;
   const openParts = collapsibleParts.map((part) => part.open);
-  const linkTop = link.getBoundingClientRect().top;
-  history.replaceState({ linkIndex, linkTop, pageTop: scrollY, openParts, sorts: appliedSorts }, "");
+  const anchor = findAnchor(link);
+  const place = { anchorIndex: anchors.indexOf(anchor), anchorTop: anchor.getBoundingClientRect().top, pageTop: scrollY };
+  history.replaceState({ linkIndex, ...place, openParts, sorts: appliedSorts }, "");
   if (link.hash && link.href === location.href) showTarget(); // No `hashchange` follows.
 });
 addEventListener("hashchange", () => (history.state ? returnToLink(history.state) : showTarget()));

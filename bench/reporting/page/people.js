@@ -4,12 +4,18 @@ const tidyName = (name) => name.normalize("NFC").trim().replace(/\s+/g, " ");
 const identifyName = (name) => tidyName(name).toLowerCase();
 const countNoun = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
+// Return the time of a new answer. `judge` keeps the later of two answers, so times increase even if the clock is set back.
+function createTimestamp(answers) {
+  const latest = answers.reduce((time, answer) => Math.max(time, Date.parse(answer.time) || 0), 0);
+  return new Date(Math.max(Date.now(), latest + 1)).toISOString();
+}
+
 // The person who answers in this tab, and the form of `name_form.html.j2`, which asks for their name.
 class Participant {
   // `storagePrefix` and a name make the key of a person's answers. `countAnswers` takes a name.
-  // `onLeave` runs before the name changes, and `onEnter` afterwards.
-  constructor({ study, role, storagePrefix, countAnswers, onLeave = () => {}, onEnter }) {
-    Object.assign(this, { role, storagePrefix, countAnswers, onLeave, onEnter });
+  // `onEnter` runs after the name has changed.
+  constructor({ study, role, storagePrefix, countAnswers, onEnter }) {
+    Object.assign(this, { role, storagePrefix, countAnswers, onEnter });
     this.name = "";
     this.nameKey = `longvideo-bench ${role}`;
     this.find = (id) => document.getElementById(`${study}-${id}`);
@@ -27,8 +33,17 @@ class Participant {
   save(answers, name = this.name) {
     writeStorage("localStorage", this.storagePrefix + identifyName(name), answers);
   }
-  download(fileStem, content) {
-    downloadJson(`${fileStem}-${this.name.replace(/[^\p{L}\p{M}\p{N}]+/gu, "-")}.json`, content);
+  // Tell the person what their last action did.
+  say(text) {
+    this.find("status").textContent = text;
+    if (text) this.find("status").scrollIntoView({ block: "nearest" });
+  }
+  // Download the answers, and confirm it. `remarks` are sentences on what is unfinished. Falsy ones are left out.
+  export(fileStem, content, numAnswers, remarks) {
+    const fileName = `${fileStem}-${this.name.replace(/[^\p{L}\p{M}\p{N}]+/gu, "-")}.json`;
+    downloadJson(fileName, content);
+    const summary = `Exported ${countNoun(numAnswers, "answer")} to ${fileName}.`;
+    this.say([summary, ...remarks.filter(Boolean), "Send the file to the author of this study."].join(" "));
   }
   // A name survives a reload. Another tab asks again, since another person may have opened it.
   resume() {
@@ -36,7 +51,7 @@ class Participant {
   }
   // Without a name, show the form. Its field is empty, so that nobody starts under the previous name by accident.
   enter(name) {
-    this.onLeave();
+    this.say("");
     this.name = tidyName(name);
     writeStorage("sessionStorage", this.nameKey, this.name);
     this.find("person").textContent = this.name;
@@ -60,15 +75,4 @@ class Participant {
     }
     this.find("name-note").textContent = sentences.join(" ");
   }
-}
-
-// Let a double click or a held key press a button once. Only buttons with `data-repeats` are meant to be pressed in a row.
-function ignoreRepeatedPresses(container) {
-  function ignore(event) {
-    const isRepeated = event.detail > 1 || (event.repeat && event.key === "Enter");
-    if (!isRepeated || !event.target.closest("button:not([data-repeats])")) return;
-    event.preventDefault(); // For `mousedown`, this leaves the focus where the first click has put it.
-    event.stopPropagation();
-  }
-  for (const type of ["mousedown", "click", "keydown"]) container.addEventListener(type, ignore, { capture: true });
 }

@@ -27,6 +27,21 @@ function isInView(element) {
   return middle > 0 && middle < innerHeight && !element.closest("details:not([open])");
 }
 
+const MIN_VISIBLE_FRACTION = 0.25;
+
+// Call `onChange` with whether any of some elements can be seen below the navigation bar. Return the observer.
+function watchVisibility(elements, onChange) {
+  const fractions = new Map();
+  function update(entries) {
+    for (const { target, intersectionRatio } of entries) fractions.set(target, intersectionRatio);
+    onChange(Math.max(...fractions.values()) >= MIN_VISIBLE_FRACTION);
+  }
+  const barHeight = document.querySelector("nav")?.offsetHeight ?? 0;
+  const observer = new IntersectionObserver(update, { rootMargin: `${-barHeight}px 0px 0px`, threshold: MIN_VISIBLE_FRACTION });
+  for (const element of elements) observer.observe(element);
+  return observer;
+}
+
 // Return a key in lower case. On a keyboard without Latin letters, or with digits only under Shift, its position counts.
 function readShortcut(event) {
   const isPlain = /^[a-z0-9]$/i.test(event.key) || !/^(Key|Digit)/.test(event.code);
@@ -49,18 +64,41 @@ async function loadVideo(element, address) {
     element.src = address;
     return;
   }
-  try {
-    const response = await fetch(url);
-    if (!response.ok) throw new Error(response.statusText);
-    const blobUrl = URL.createObjectURL(await response.blob());
-    blobUrls.register(element, blobUrl);
-    element.src = blobUrl + url.hash;
-  } catch {
-    element.src = address; // Some hosts forbid `fetch`. If the file is missing, the player reports the error.
-  }
+  if (await downloadVideo(element, url)) return;
+  // Some hosts forbid `fetch`. If the file is missing, the player reports the error. If it plays, but cannot seek, the
+  // download may only have been interrupted.
+  element.src = address;
+  const canSeek = () => element.seekable.length && element.seekable.end(0) > 0;
+  element.addEventListener("loadeddata", () => canSeek() || downloadVideo(element, url), { once: true });
 }
 
-const UNPLAYABLE_MESSAGE = "A video cannot be played. Unpack or copy the whole folder, including “videos”, and open the page there.";
+// Return whether the download has succeeded.
+async function downloadVideo(element, url) {
+  let file;
+  try {
+    const response = await fetch(url);
+    if (!response.ok) return false;
+    file = await response.blob();
+  } catch {
+    return false;
+  }
+  const blobUrl = URL.createObjectURL(file);
+  blobUrls.register(element, blobUrl);
+  element.src = blobUrl + url.hash;
+  return true;
+}
+
+function createRetryButton(retry) {
+  const button = createElement("button", { type: "button", class: "retry" }, "Retry");
+  button.addEventListener("click", retry);
+  return button;
+}
+
+// Return the content of a message on a preview that has failed to load.
+function describeLoadFailure(retry) {
+  if (!isServed) return ["A video cannot be played. Unpack or copy the whole folder, including “videos”, and open the page there."];
+  return ["A video failed to load. Check your connection, and try again. ", createRetryButton(retry)];
+}
 
 function createVideoElement(video, label) {
   const element = createElement("video", {
@@ -92,6 +130,7 @@ class Clock {
     this.rate = 1;
     this.loop = true;
     this.playing = false;
+    this.isSuspended = false; // Whether playback resumes when the videos come into view.
     this.lastTick = 0;
     this.loopRange = null;
   }
@@ -99,6 +138,8 @@ class Clock {
   show(items) {
     for (const item of this.items) if (!items.includes(item)) item.element.pause();
     this.items = items;
+    this.observer?.disconnect();
+    this.observer = watchVisibility(items.map((item) => item.element), (isVisible) => this.onVisibilityChange(isVisible));
     for (const { element } of items) element.onloadedmetadata = () => this.seekVideo(element);
     this.fps = Math.max(...items.map((item) => item.video.fps), 1);
     const length = Math.max(...items.map((item) => item.video.frames / item.video.fps), 0);
@@ -132,6 +173,7 @@ class Clock {
   play() {
     if (this.frame >= this.frames - 1) this.seek(0);
     this.playing = true;
+    this.isSuspended = false;
     this.lastTick = performance.now();
     this.setRate(this.rate);
     for (const element of this.unfinishedVideos) element.play().catch(() => {});
@@ -148,10 +190,21 @@ class Clock {
   }
   // Stop at a frame. Videos run ahead of the clock between two ticks, so they seek even to the current frame.
   pause(frame = this.frame) {
-    this.playing = false;
+    this.isSuspended = false;
     this.loopRange = null;
+    this.stopAt(frame);
+  }
+  stopAt(frame) {
+    this.playing = false;
     for (const { element } of this.items) element.pause();
     this.seek(frame);
+  }
+  // Interrupt playback while no video is in sight.
+  onVisibilityChange(isVisible) {
+    if (isVisible && this.isSuspended) this.play();
+    if (isVisible || !this.playing) return;
+    this.stopAt(this.frame);
+    this.isSuspended = true;
   }
   toggle() {
     if (this.playing) this.pause();

@@ -1,4 +1,4 @@
-// Paper cannot scroll. For printing, split each table that is too wide into several, which all repeat its first column.
+// Prepare the page for printing. Paper cannot scroll, so a wide table is split into several that repeat its first column.
 "use strict";
 const PRINTED_WIDTH = 960; // In pixels, between the margins of a US Letter page in landscape. A4 is wider.
 
@@ -55,3 +55,12 @@ addEventListener("beforeprint", () => {
   }
 });
 addEventListener("afterprint", removePrintedTables);
+
+// Printing does not wait for lazy images, so those of the open sections are loaded ahead.
+function loadOpenImages() {
+  for (const image of document.querySelectorAll("img[loading=lazy]")) {
+    if (!image.closest("details:not([open])")) image.loading = "eager";
+  }
+}
+addEventListener("DOMContentLoaded", loadOpenImages);
+addEventListener("toggle", loadOpenImages, { capture: true });
