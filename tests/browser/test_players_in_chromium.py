@@ -52,7 +52,7 @@ compareClock.synchronize = (video) => { counts.synchronizations += 1; synchroniz
 
 
 SIMULATED_PLAYERS = """
-const createPlayer = () => ({
+const createPlayer = () => Object.assign(document.createElement("div"), {
   currentTime: 0, duration: 6, playbackRate: 1, readyState: 4, paused: true, seeking: false, ended: false,
   async play() { this.paused = false; },
   pause() { this.paused = true; },

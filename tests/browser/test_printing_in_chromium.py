@@ -17,7 +17,7 @@ from bench.store.records import StoredScore
 from metrics.api import MetricInfo
 from tests.browser.conftest import open_page, skip_or_fail
 from tests.support import stores
-from tests.support.browser import click, find, texts, wait_for_script
+from tests.support.browser import click, texts, wait_for_script
 
 pytestmark = pytest.mark.slow
 
