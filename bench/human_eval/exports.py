@@ -31,6 +31,7 @@ import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -81,7 +82,7 @@ TAKEN_BACK = "taken_back"
 """The export field with the space-separated ids of retracted answers. It may be absent."""
 
 ANSWER_TIME = "time"
-"""The column in which the page states when an answer was given, in ISO 8601 and UTC. It may be absent."""
+"""The column in which the page states when an answer was given, in ISO 8601. It may be absent."""
 
 PAGE_ID = re.compile(r"[0-9a-f]{16}")
 """The random id that the page gives an answer."""
@@ -115,6 +116,15 @@ class Answer:
     def person_name(self) -> str:
         """The person's name as the file spells it, or ""."""
         return _find_name(self.cells)
+
+    @property
+    def time(self) -> float | None:
+        """When the answer was given, in seconds since 1970. None if the row has no such time."""
+        try:
+            time = datetime.fromisoformat(self.cells.get(ANSWER_TIME, ""))
+        except ValueError:  # A user's column of that name may hold something else, such as a duration.
+            return None
+        return time.replace(tzinfo=time.tzinfo or UTC).timestamp()
 
     def select(self, columns: Set[str]) -> Cells:
         """Return the values in some columns."""
@@ -282,7 +292,7 @@ def find_superseded(exports: Sequence[Export]) -> dict[str, Answer]:
     named = [answer for answer in list_distinct_answers([*from_page.values()]) if PERSON in answer.cells]
     superseded = {}
     for answers in group_by(named, _identify_task).values():
-        newest = max(answers, key=lambda row: (row.cells.get(ANSWER_TIME, ""), from_page[row.path].import_time, row.id))
+        newest = max(answers, key=lambda row: (row.time or 0, from_page[row.path].import_time, row.id))
         for answer in answers:
             if not any({answer.id, newest.id} <= export.ids for export in from_page.values()):
                 superseded[answer.id] = newest

@@ -25,7 +25,6 @@ from bench.human_eval.export_versions import (
     store_version,
 )
 from bench.human_eval.exports import (
-    ANSWER_TIME,
     CHOICES,
     COLUMNS,
     HAS_ALIASES,
@@ -248,7 +247,7 @@ def _describe_repeated_pairs(export: Export, superseded: Mapping[str, Answer]) -
     newest = {answer for answer_id, answer in superseded.items() if export.ids & {answer_id, answer.id}}
     if not newest:
         return
-    has_times = all(ANSWER_TIME in answer.cells for answer in newest)
+    has_times = all(answer.time for answer in newest)
     yield (
         f"{_list_people(newest)} also answered {len(newest)} of these pairs in another export, and only the "
         f"{'newer answer' if has_times else 'newer answer, or without times the later import,'} counts"

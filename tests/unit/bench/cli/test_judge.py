@@ -93,6 +93,7 @@ SWAPPED = {"a": "elm-fox-24", "b": "oak-fox-24"}
     [
         pytest.param(("Ann", " ANN"), EARLY, LATE | SWAPPED, [2], id="newer"),
         pytest.param(("Ann", "Ann"), LATE, EARLY, [1], id="older"),
+        pytest.param(("Ann", "Ann"), LATE, {"time": "2026-01-01T11:00:00+02:00"}, [1], id="older, in local time"),
         pytest.param(("Ann", "Ann"), EARLY, {}, [1], id="from an earlier release"),
         pytest.param(("Ann", "Ann"), {}, {}, [2], id="both from an earlier release"),
         pytest.param(("Ann", "Bob"), EARLY, LATE, [1, 2], id="two judges"),
