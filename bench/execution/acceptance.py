@@ -9,7 +9,8 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, log_message
 from bench.config.catalog import FIRST_CHUNK, Catalog
-from bench.identity.comparison import Fingerprints, shorten_outside_path
+from bench.identity.comparison import IGNORED, Fingerprints, shorten_outside_path, strip_location
+from bench.identity.mixtures import list_mixed_inputs
 from bench.planning.changed_files import Change, StoredResults
 from bench.planning.grid import Grid
 from bench.planning.reuse.unkeyed_settings import INTERPRETER, OTHER_ENVIRONMENT
@@ -43,6 +44,22 @@ def accept_changes(grid: Grid, catalog: Catalog, store: Store) -> None:
         version = catalog.metrics[metric].info.version
         for change in changes:
             store.amend_record(stored.records[change.key], partial(_with_score, metric, version, change.accepted))
+    _accept_mixtures(StoredResults(grid, catalog, store), grid, store)
+
+
+def _accept_mixtures(stored: StoredResults, grid: Grid, store: Store) -> None:
+    """Stop comparing the files in which a row's videos still differ, as when several prompts share each LoRA."""
+    for method in grid.versions:
+        row = stored.list_row(method)
+        names = list_mixed_inputs(row)
+        changes = []
+        for record in row:
+            fingerprints = dict(record.fingerprints or {})
+            if ignored := {name: IGNORED for name in fingerprints if strip_location(name) in names}:
+                changes.append(Change(record.key, names, (), fingerprints | ignored))
+        _note_changes({f"methods.{method}": changes}, store)
+        for change in changes:
+            store.amend_record(stored.records[change.key], partial(_with_files, change.accepted, None))
 
 
 def _note_changes(sections: Mapping[str, Sequence[Change]], store: Store) -> None:

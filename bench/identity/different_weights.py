@@ -11,20 +11,20 @@ Example:
 """
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations
 from pathlib import PurePosixPath
 
 from bench.config.importing.file_log import is_model_file
 from bench.config.importing.file_versions import has_same_content
-from bench.identity.comparison import PLACEHOLDERS, Fingerprints, ignore_written, is_guess, strip_location
+from bench.identity.comparison import PLACEHOLDERS, WRITTEN, Fingerprints, ignore_written, is_guess, strip_location
 
 Weights = frozenset[tuple[str, str]]
 """The name and the fingerprint of each file of weights that a video has read."""
 
-INITIAL_NOISE = re.compile(r"(?i)(^|/)(noises?|latents?|seeds?)(/[^/]+|[_-]?\d+\.\w+)$")
-"""Matches noise_0.pt and latents/0.pt. A file for each seed cannot otherwise be told from a second checkpoint."""
+INITIAL_NOISE = re.compile(r"(?i)(^|/)((init|initial|noises?|latents?|seeds?)[_-]?)+(/[^/]+|\d+\.\w+)$")
+"""Matches noise_seed0.pt and latents/0.pt. A file for each seed cannot otherwise be told from a second checkpoint."""
 
 
 def list_different_weights(videos: Iterable[tuple[str, Fingerprints]]) -> list[str]:
@@ -34,8 +34,10 @@ def list_different_weights(videos: Iterable[tuple[str, Fingerprints]]) -> list[s
         prompts[frozenset(fingerprints.items())].add(prompt)
     if len(prompts) < 2:
         return []
-    versions = _select_weights(ignore_written([dict(items) for items in prompts]))
-    selected = _find_selected_names(versions)
+    recorded = [dict(items) for items in prompts]
+    versions = _select_weights(ignore_written(recorded))
+    written = {strip_location(name) for version in recorded for name, value in version.items() if value == WRITTEN}
+    selected = _find_selected_names(versions, {name for name in written if is_model_file(PurePosixPath(name))})
     fixed: dict[Weights, set[str]] = defaultdict(set)
     users: dict[str, set[str]] = defaultdict(set)
     for version, own_prompts in zip(versions, prompts.values(), strict=True):
@@ -68,16 +70,30 @@ def _select_weights(versions: Sequence[Fingerprints]) -> list[dict[str, str]]:
     ]
 
 
-def _find_selected_names(versions: Iterable[Mapping[str, str]]) -> set[str]:
-    """Return the files that a model selects for a video, with those in the same folder or with the same file name."""
+def _find_selected_names(versions: Iterable[Mapping[str, str]], written: set[str]) -> set[str]:
+    """Return the files that a model selects for a video, and the files like these or like the entries of its caches.
+
+    Numbered files, such as step_1.pt and step_2.pt, are not selected just because they lie beside such a file.
+    """
     name_sets = sorted({frozenset(version) for version in versions if version}, key=len)
     added: set[str] = set()
     for number, names in enumerate(name_sets):
         added |= names - next((fewer for fewer in reversed(name_sets[:number]) if fewer < names), names)
-    folders = {PurePosixPath(name).parent for name in added}
-    file_names = {PurePosixPath(name).name for name in added}
-    paths = {name: PurePosixPath(name) for name in frozenset().union(*name_sets)}
-    return {name for name, path in paths.items() if path.parent in folders or path.name in file_names}
+    examples = added | {name for name in written if "/" in name}
+    patterns = {pattern for name in examples for pattern in _list_patterns(name)}
+    series = {name: re.sub(r"\d+", "0", name) for name in frozenset().union(*name_sets, examples)}
+    sizes, selected_series = Counter(series.values()), {series[name] for name in examples}
+    return {
+        name
+        for name, own in series.items()
+        if own in selected_series or (sizes[own] == 1 and not patterns.isdisjoint(_list_patterns(name)))
+    }
+
+
+def _list_patterns(name: str) -> list[str]:
+    """Return what a file has in common with those for other prompts: its folder, its name, or all but its stem."""
+    path = PurePosixPath(name)
+    return [f"{path.parent}/*", f"*/{path.name}", name.replace(path.stem, "*")]
 
 
 def _subtract(own: Weights, other: Weights) -> set[str]:

@@ -11,6 +11,8 @@ from bench.identity.comparison import Fingerprints, is_guess, list_mixed_files, 
 from bench.identity.different_weights import list_different_weights
 from bench.store.records import Record
 
+ACCEPT_ADVICE = " If these files are outputs, or belong to certain prompts or seeds, run with --accept-changes instead."
+
 
 def describe_mixtures(records: Sequence[Record]) -> tuple[str, ...]:
     """Return a warning for each model and metric that mixes versions of a file."""
@@ -28,6 +30,8 @@ def describe_mixed_videos(records: Iterable[Record], *, advise: bool = True) -> 
             if advise:
                 guess = explain_guess(names, (record.fingerprints or {} for record in row))
                 warning += " Generate them again with --redo all." + (f" {guess}." if guess else "")
+                has_other_names = list_mixed_inputs(row) and not list_mixed_files(own.fingerprints for own in row)
+                warning += ACCEPT_ADVICE if guess or has_other_names else ""
             warnings.append(escape_text(warning))
     return warnings
 

@@ -367,7 +367,8 @@ class Identity:
 
     def _name_variables(self) -> dict[str, Path]:
         """Return the used weights that an environment variable selects, as "$VARIABLE". The next shell may differ."""
-        weights = set(filter(is_model_file, self._log.list_opened_weights()))
+        literal = {self._started.get(name) for name in self._stated if not name.startswith("$")}
+        weights = set(filter(is_model_file, self._log.list_opened_weights())) - literal
         own = self._settings[ENVIRONMENT] if self._is_program else ()
         names = [name for name in self._variables if name not in own] if weights else []
         return {f"${name}": path for name in names if (path := self._locate_variable(name)) in weights}

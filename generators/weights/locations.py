@@ -20,8 +20,10 @@ from generators.weights.completeness import list_missing_files
 from generators.weights.entries import Weights, weights_table
 from generators.weights.integrity import WEIGHT_EXTENSIONS, find_damaged_files
 
-MODEL_CARD_ENDINGS = (".md", ".gif", ".jpg", ".mp4", ".png", ".webp", ".gitattributes", "LICENSE")
-"""The endings of the files in a repository that no model loads."""
+MODEL_CARD_FILE = re.compile(
+    r"(?i)\.(md|gif|jpe?g|mp4|pdf|png|svg|web[mp]|gitattributes)$|(^|/)(licen[cs]e|notice)[^/]*$"
+)
+"""Matches the files in a repository that no model loads."""
 
 
 class MissingWeightsError(Exception):
@@ -152,15 +154,19 @@ def _read_commit_listing(snapshot: Path) -> dict[str, str]:
 def _agrees_with_listing(snapshot: Path, listing: Mapping[str, str]) -> bool:
     """Return whether the files in a snapshot, apart from its model card, are those of another commit."""
     own = _read_commit_listing(snapshot)  # Without links, as on Windows, a file does not show its blob.
-    names = [name for name in list_repository_files(snapshot) if not name.endswith(MODEL_CARD_ENDINGS)]
-    return all((own.get(name) or _read_blob_name(snapshot / name)) == listing.get(name) for name in names)
+    names = [name for name in list_repository_files(snapshot) if not MODEL_CARD_FILE.search(name)]
+    # A file that the user has added has no blob, and is in no listing.
+    return all((own.get(name) or _read_blob_name(snapshot / name)) == listing.get(name, "") for name in names)
 
 
 def _is_unfinished(snapshot: Path, subpath: str) -> bool:
-    """Return whether a folder of a snapshot has none of the weights that its commit has there."""
+    """Return whether a folder of a snapshot lacks its commit's weights, although weights are or were being fetched."""
     names = [name for name in _read_commit_listing(snapshot) if PurePosixPath(name).is_relative_to(subpath)]
     weights = [name for name in names if name.endswith(WEIGHT_EXTENSIONS)]
-    return bool(weights) and not any((snapshot / name).exists() for name in weights)
+    if not weights or any((snapshot / name).exists() for name in weights):
+        return False
+    is_downloading = any((snapshot.parents[1] / "blobs").glob("*.incomplete"))
+    return is_downloading or any(_list_weight_files(other / subpath) for other in snapshot.parent.glob("*/"))
 
 
 def _list_weight_files(folder: Path) -> set[tuple[str, Path]]:
@@ -398,6 +404,6 @@ def _existing_folders(
         cached = [folder for name in repositories for folder in _list_branch_snapshots(name, revision)]
     if len(cached) > 1:  # No pattern shows that a subfolder or an unlisted repository lacks its weights.
         cached.sort(key=lambda folder: (folder / subpath).is_dir() and not _list_weight_files(folder / subpath))
-    if entry is None:
+    if entry is None:  # A repository may also be used only for its tokenizer or its configuration.
         cached = [folder for folder in cached if not _is_unfinished(folder, subpath)]
     return [folder for folder in (*below, *cached) if folder.is_dir()]

@@ -522,6 +522,15 @@ def test_two_checkpoints_mix_a_row_but_the_files_of_single_prompts_do_not(monkey
     monkeypatch.setenv("STEP", "2")
     run_plugin(prompts="prompts.txt", seeds=[0, 1, 2], executor="processes")
     assert "repo/runs/1.pt, repo/runs/2.pt" in list_mixtures()[0].replace(" and", ",", 1)
+    run_plugin(prompts="prompts.txt", seeds=[0, 1, 2], executor="processes", accept_changes=True)
+    assert not list_mixtures()
+
+
+@pytest.mark.slow
+def test_a_variable_does_not_select_a_checkpoint_that_the_command_line_names(monkeypatch):
+    for checkpoint in ("runs/1.pt", "other/1.pt"):
+        monkeypatch.setenv("CKPT", checkpoint)
+        assert run_sample("--checkpoint", "runs/1.pt") == pytest.approx(100)
 
 
 @pytest.mark.slow

@@ -27,6 +27,11 @@ def test_two_checkpoints_are_named(row):
     assert compare(row) == ["a.pt", "b.pt"]
 
 
+def test_a_network_for_some_prompts_hides_no_checkpoint_beside_it():
+    row = "fox: own/step_1.pt; kite: own/step_1.pt own/refiner.pt; fox: own/step_2.pt"
+    assert compare(row) == ["own/step_1.pt", "own/step_2.pt"]
+
+
 @pytest.mark.parametrize(
     "row",
     [
@@ -35,7 +40,11 @@ def test_two_checkpoints_are_named(row):
         "fox: a.pt fox.pt; kite: a.pt kite.pt",
         "fox: own/fox.pt; kite: own/fox.pt own/kite.pt; kite: own/tram.pt own/kite.pt; tram: own/tram.pt",
         "fox: fox/lora.pt; kite: fox/lora.pt kite/lora.pt; tram: tram/lora.pt; owl: tram/lora.pt owl/lora.pt",
+        "fox: own/fox/fox.pt; kite: own/fox/fox.pt own/kite/kite.pt; tram: own/tram/tram.pt",
+        "fox: own/0.pt; kite: own/0.pt own/2.pt; tram: own/1.pt; kite: own/1.pt own/2.pt",
+        "fox: own/fox.pt; kite: t5.pt own/kite.pt=written; tram: t5.pt own/kite.pt=written own/tram.pt=written",
         "fox: a.pt noise_0.pt; fox: a.pt noise_1.pt",
+        "fox: a.pt own/noise_seed0.pt; fox: a.pt own/noise_seed1.pt",
         "fox: a.pt=guess-1-1:a; fox: b.pt=guess-1-1:b",
         "fox: a.pt=fresh:a; fox: b.pt=fresh:b",
     ],

@@ -301,16 +301,23 @@ def download_commit(cache: Path, commit: str, blobs: dict[str, str], arrived: li
     return snapshot
 
 
-@pytest.mark.parametrize("changed", ["README.md", "model.pt", "config.json"])
+@pytest.mark.parametrize("changed", ["README.md", "LICENSE.txt", "model.pt", "config.json"])
 def test_the_list_of_a_commit_decides_whether_an_earlier_snapshot_has_its_weights(tmp_path: Path, changed: str) -> None:
-    blobs = {"README.md": "1", "config.json": "2", "model.pt": "3"}
+    blobs = {"README.md": "1", "LICENSE.txt": "5", "config.json": "2", "model.pt": "3"}
     earlier = download_commit(tmp_path / "hub", "a", blobs, list(blobs), is_listed=False)
     download_commit(tmp_path / "hub", "b", blobs | {changed: "4"}, ["README.md"], is_listed=True)
-    if changed == "README.md":
+    (earlier / "model.engine").touch()
+    if changed in ("README.md", "LICENSE.txt"):
         assert resolve_weights("hub:me/tuned") == earlier
     else:
         with pytest.raises(MissingWeightsError, match="hf download me/tuned"):
             resolve_weights("hub:me/tuned")
+
+
+def test_a_repository_may_serve_only_for_its_tokenizer(tmp_path: Path) -> None:
+    blobs = {"tokenizer.json": "1", "model.pt": "2"}
+    snapshot = download_commit(tmp_path / "hub", "a", blobs, ["tokenizer.json"], is_listed=True)
+    assert resolve_weights("hub:me/tuned") == snapshot
 
 
 def test_without_that_list_two_versions_of_the_weights_leave_no_stand_in(tmp_path: Path) -> None:
