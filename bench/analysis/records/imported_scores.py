@@ -6,6 +6,7 @@ models. Its scores are added after the merge, because the shards of a run share 
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import NamedTuple
 
 from bench._system.console import join_words, log_message, muted_messages
@@ -16,6 +17,7 @@ from bench.analysis.records.imported_lengths import omit_imports_of_longer_files
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.errors import ConfigError
+from bench.inputs.export_names import list_exported_paths
 from bench.inputs.method_names import make_method_name
 from bench.inputs.result_files.arguments import expand_imports
 from bench.inputs.result_files.import_warnings import (
@@ -28,7 +30,7 @@ from bench.inputs.result_files.import_warnings import (
 from bench.inputs.result_files.imports import ImportedResults, match_files, merge_files
 from bench.inputs.result_files.reader import ResultsFile, check_scale, load_result_file
 from bench.inputs.result_files.saved_imports import FOLDER, SavedResults, load_saved_results, save_results
-from bench.inputs.result_files.video_matching import ModelResults, assign_results, select_finished
+from bench.inputs.result_files.video_matching import ExportedPaths, ModelResults, assign_results, select_finished
 from bench.store.records import Record
 from bench.store.run_info import list_aliases
 from bench.store.store import Store
@@ -41,9 +43,9 @@ class _Model(NamedTuple):
     name: str
     records: Sequence[Record]
 
-    def assign(self, results: ResultsFile) -> list[ModelResults]:
+    def assign(self, results: ResultsFile, exported: ExportedPaths) -> list[ModelResults]:
         """Return the results of each model that a file describes. A file without any video describes none."""
-        return [] if results.is_empty else assign_results(self.records, self.name, results)
+        return [] if results.is_empty else assign_results(self.records, self.name, results, exported)
 
 
 def _find_models(names: Iterable[str], run: RunRecords) -> dict[str, _Model]:
@@ -52,24 +54,40 @@ def _find_models(names: Iterable[str], run: RunRecords) -> dict[str, _Model]:
     return {name: _Model(own, select_finished(run.records, own) or run.records) for name, own in current.items()}
 
 
+def _find_exported_paths(run: RunRecords) -> ExportedPaths:
+    """Return the paths that `export` gives the generated videos.
+
+    Each folder is read as `export` reads it. The videos of other folders, or hidden ones, would shift the indices.
+    """
+    generated = {key: (store, stored) for key, (store, stored) in run.places.items() if not stored.source}
+    paths: dict[tuple[Path, str], set[str]] = {}
+    for path, store in {store.path: store for store, _ in generated.values()}.items():
+        with muted_messages():
+            folder = read_results_folder(store)
+        paths |= {(path, folder.places[key][1].key): own for key, own in list_exported_paths(folder.records).items()}
+    return {key: paths.get((store.path, stored.key), ()) for key, (store, stored) in generated.items()}
+
+
 def attach_saved_imports(run: RunRecords, store: Store) -> RunRecords:
     """Return the run of one folder with those of its saved result files that still describe one of its models."""
     imports = []
     saved_files = load_saved_results(store.path)
     models = _find_models((saved.model for saved in saved_files), run)
+    exported = _find_exported_paths(run) if saved_files else {}
     by_method = group_by(run.records, lambda record: record.method)
     warnings = list(describe_empty_dimensions([(models[saved.model].name, saved.results) for saved in saved_files]))
     expired: dict[str, list[tuple[SavedResults, str]]] = {}
     for saved in saved_files:
         try:
-            owners = models[saved.model].assign(saved.results)
+            owners = models[saved.model].assign(saved.results, exported)
         except ConfigError as error:
             warnings.append(f"Imported results are not shown: {error}.")
             continue
         if not saved.model and len(saved.results.means) > 1:
             imports.append(ModelResults("", saved.results))  # A table may also rate the models of other folders.
         videos = [record for owner in owners for record in by_method[owner.method]]
-        if videos and (replaced := _follow_moves(saved, store).find_replaced_video(videos)):
+        replaced = _follow_moves(saved, store).find_replaced_video(videos) if videos else ""
+        if replaced := replaced or saved.find_reassigned_name(videos, exported):
             expired.setdefault(videos[0].title, []).append((saved, replaced))
         else:
             imports += [owner._replace(time=saved.time) for owner in owners]
@@ -99,7 +117,8 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
         files += [file] if file.method else _assign_table(run, file.results)
     given = [(model, load_result_file(path)) for model, path in expand_imports(arguments)]
     models = _find_models((model for model, _ in given), run)
-    new_files = [file for model, results in given for file in models[model].assign(results)]
+    exported = _find_exported_paths(run) if files or given else {}
+    new_files = [file for model, results in given for file in models[model].assign(results, exported)]
     folders = _list_model_folders(run) if files or new_files else {}
     mislabeled = find_wrong_files([(file.method, file.results) for file in files], folders)  # Saved files must open.
     files += new_files
@@ -109,7 +128,8 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
     merged = None
     if files:
         info, records = with_long_dynamics(run.info, run.records)  # An import must not replace these scores.
-        merged = merge_files(ImportedResults(info, records, {}), match_files(records, files), mislabeled=mislabeled)
+        matched = match_files(records, files, exported)
+        merged = merge_files(ImportedResults(info, records, {}), matched, mislabeled=mislabeled)
         merged = omit_imports_of_longer_files(merged)
         warnings += [
             f"{problem} Delete the wrong files from {FOLDER}/ in the results folder." for problem in mislabeled.values()
@@ -180,5 +200,6 @@ def save_imports(arguments: Sequence[str], store: Store) -> None:
     for warning in warnings:
         log_message(f"warning: {warning}")
     models = _find_models((model for model, _ in files), run)
+    exported = _find_exported_paths(run)
     for model, path in files:
-        save_results(model, path, store.path, models[model].records, models[model].name)
+        save_results(model, path, store.path, models[model].records, models[model].name, exported)

@@ -115,7 +115,7 @@ def gather_result_files(
         names = {path: own.interpret(path) for path in own.names}
         for file in files[title]:
             if "" not in file.means:  # A table of Helios' ratings has a row for this model.
-                file = assign_results([*by_name.values()], methods[title], file)[0].results
+                file = assign_results([*by_name.values()], methods[title], file, {})[0].results
             matched_files.append(MatchedFile(methods[title], title, file, matched, names))
 
     run = ImportedResults(_describe_run(profile, records, folder), tuple(records), {})

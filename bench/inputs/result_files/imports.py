@@ -20,6 +20,7 @@ from bench.inputs.result_files.reader import LAST_FRAME, MEAN_TOLERANCE, Clips, 
 from bench.inputs.result_files.saved_imports import FOLDER
 from bench.inputs.result_files.suites import OTHER_SUITES, get_suite
 from bench.inputs.result_files.video_matching import (
+    ExportedPaths,
     ModelResults,
     index_by_name,
     match_videos,
@@ -86,10 +87,10 @@ def is_imported(score: StoredScore) -> bool:
     return score.value is not None and "imported" in score.settings
 
 
-def match_files(records: Sequence[Record], files: Sequence[ModelResults]) -> list[MatchedFile]:
+def match_files(records: Sequence[Record], files: Sequence[ModelResults], exported: ExportedPaths) -> list[MatchedFile]:
     """Return each file with the finished videos of its model that it describes."""
     finished = group_by((record for record in records if record.status == "ok"), lambda record: record.method)
-    by_name = {method: index_by_name(own) for method, own in finished.items()}
+    by_name = {method: index_by_name(own, exported) for method, own in finished.items()}
     return [
         MatchedFile(method, finished[method][0].title, results, match_videos(results, by_name[method]))
         for method, results, _ in files

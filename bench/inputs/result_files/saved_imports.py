@@ -5,9 +5,11 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
+from types import MappingProxyType
 
 from bench.inputs.result_files.reader import ResultsFile, load_content, read_results
 from bench.inputs.result_files.video_matching import (
+    ExportedPaths,
     ModelResults,
     assign_results,
     get_video_path,
@@ -49,8 +51,24 @@ class SavedResults:
             replaced = list(self.hashes)
         return Path(replaced[0]).name if replaced else ""
 
+    def find_reassigned_name(self, records: Sequence[Record], exported: ExportedPaths) -> str:
+        """Return an exported name that belongs to another video than at the import, as after adding a seed, or ""."""
+        generated = [record for record in records if record.status == "ok" and record.key in exported]
+        if not generated or not self.hashes:
+            return ""
+        described = set(self.hashes.values())
+        matched = match_videos(self.results, index_by_name(generated, exported))
+        return next((Path(path).name for path, record in matched.items() if record.video_sha256 not in described), "")
 
-def save_results(model: str, path: Path, run: Path, records: Sequence[Record] = (), current_name: str = "") -> None:
+
+def save_results(
+    model: str,
+    path: Path,
+    run: Path,
+    records: Sequence[Record] = (),
+    current_name: str = "",
+    exported: ExportedPaths = MappingProxyType({}),
+) -> None:
     """Copy the file of `--import [MODEL=]FILE` into the results folder of `records`, for later reports.
 
     `current_name` is the name that MODEL has in the records, if it was renamed.
@@ -61,10 +79,10 @@ def save_results(model: str, path: Path, run: Path, records: Sequence[Record] = 
     hashes = {}
     # A table of several models does not say which videos it describes.
     if records and len(results.means) == 1 and not results.is_empty:
-        owners = assign_results(records, current_name or model, results)
+        owners = assign_results(records, current_name or model, results, exported)
         if len(owners) == 1:
             model = owners[0].method  # A later model may have the same file names.
-        described = [record for owner in owners for record in _list_described(owner, records)]
+        described = [record for owner in owners for record in _list_described(owner, records, exported)]
         hashes = {get_video_path(record): record.video_sha256 for record in described}
     if exists(target):  # Repeating a command must not attach the same results to replaced videos.
         hashes |= read_json(target).get("hashes", {})
@@ -73,10 +91,10 @@ def save_results(model: str, path: Path, run: Path, records: Sequence[Record] = 
     write_json(target, {**saved, "results": nan_to_none(content)})
 
 
-def _list_described(owner: ModelResults, records: Sequence[Record]) -> Collection[Record]:
+def _list_described(owner: ModelResults, records: Sequence[Record], exported: ExportedPaths) -> Collection[Record]:
     """Return the videos that a file describes. If no name matches, as with renamed copies, it describes all."""
     finished = select_finished(records, owner.method)
-    return match_videos(owner.results, index_by_name(finished)).values() or finished
+    return match_videos(owner.results, index_by_name(finished, exported)).values() or finished
 
 
 def load_saved_results(run: Path) -> list[SavedResults]:

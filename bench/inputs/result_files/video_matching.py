@@ -1,6 +1,6 @@
 """Find the models and the videos of a run that a result file describes. Videos are matched by file name."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -12,6 +12,16 @@ from bench.inputs.result_files.reader import ResultsFile, check_scale
 from bench.inputs.result_files.video_paths import reverse_any_path
 from bench.store.records import Record
 
+ExportedPaths = Mapping[str, Collection[str]]
+"""The paths that `export` gives each generated video, by the key of its record."""
+
+
+class NamedVideo(NamedTuple):
+    """A record with one of the paths under which a result file may list its video."""
+
+    path: str
+    record: Record
+
 
 class ModelResults(NamedTuple):
     """The results of one model in a file, and the time of their import. A table of several models has no `method`."""
@@ -21,7 +31,9 @@ class ModelResults(NamedTuple):
     time: str = ""
 
 
-def assign_results(records: Sequence[Record], row: str, results: ResultsFile) -> list[ModelResults]:
+def assign_results(
+    records: Sequence[Record], row: str, results: ResultsFile, exported: ExportedPaths
+) -> list[ModelResults]:
     """Return the results of each model that a file describes.
 
     Args:
@@ -29,6 +41,7 @@ def assign_results(records: Sequence[Record], row: str, results: ResultsFile) ->
         row: The name or title of the model that the results describe. If empty, the models are identified by their
             videos, or by their names in a table of Helios' ratings.
         results: The content of the file.
+        exported: The further paths of the generated videos.
 
     Raises:
         ConfigError: A value is out of range, or the results match no model, or a video matches several.
@@ -38,18 +51,18 @@ def assign_results(records: Sequence[Record], row: str, results: ResultsFile) ->
     if not finished:
         names = ", ".join(dict.fromkeys(record.method for record in records))
         raise ConfigError(f"--import {row}={results.file}: no finished video of this model. Available: {names}")
-    if not row and (owners := _split_by_videos(results, finished)):
+    if not row and (owners := _split_by_videos(results, finished, exported)):
         return owners
     owners = []
     for model in _select_models(results, finished):
-        method = _identify_method(finished, row or model, results)
+        method = _identify_method(finished, row or model, results, exported)
         owners.append(ModelResults(method, replace(results, means={"": results.means[model]})))
     return owners
 
 
-def _split_by_videos(results: ResultsFile, records: Sequence[Record]) -> list[ModelResults]:
+def _split_by_videos(results: ResultsFile, records: Sequence[Record], exported: ExportedPaths) -> list[ModelResults]:
     """Return each model's share of a file that has several models, if all of its videos match a record."""
-    matched = match_videos(results, index_by_name(records))
+    matched = match_videos(results, index_by_name(records, exported))
     paths_by_method = group_by(matched, lambda path: matched[path].method)
     if len(paths_by_method) < 2 or len(matched) < len(results.paths):
         return []
@@ -69,11 +82,12 @@ def _select_models(results: ResultsFile, records: Sequence[Record]) -> list[str]
     return models
 
 
-def _identify_method(records: Sequence[Record], name: str, results: ResultsFile) -> str:
+def _identify_method(records: Sequence[Record], name: str, results: ResultsFile, exported: ExportedPaths) -> str:
     """Return the method that imported means describe: the named method, the videos' method, or the only method."""
     candidates = {record.method for record in select_finished(records, name) if name}
     if not candidates:
-        candidates = {record.method for record in match_videos(results, index_by_name(records)).values()}
+        matched = match_videos(results, index_by_name(records, exported))
+        candidates = {record.method for record in matched.values()}
     if not candidates and not results.videos:
         candidates = {record.method for record in records}
     if len(candidates) != 1:
@@ -90,12 +104,13 @@ def select_finished(records: Sequence[Record], model_name: str) -> list[Record]:
     return by_name or [record for record in finished if record.title == model_name]
 
 
-def index_by_name(records: Sequence[Record]) -> dict[str, list[Record]]:
-    """Return the records by the file name of their video, without its extension."""
-    return group_by(records, lambda record: reverse_any_path(get_video_path(record))[0])
+def index_by_name(records: Sequence[Record], exported: ExportedPaths) -> dict[str, list[NamedVideo]]:
+    """Return the records by the file names of their video and of its export, without the extension."""
+    videos = [NamedVideo(path, own) for own in records for path in (get_video_path(own), *exported.get(own.key, ()))]
+    return group_by(videos, lambda video: reverse_any_path(video.path)[0])
 
 
-def match_videos(results: ResultsFile, by_name: Mapping[str, Sequence[Record]]) -> dict[str, Record]:
+def match_videos(results: ResultsFile, by_name: Mapping[str, Sequence[NamedVideo]]) -> dict[str, Record]:
     """Return the record of each path in a file that has one. If several videos have a name, their folders decide."""
     matched: dict[str, Record] = {}
     for values in (*results.videos.values(), *results.sums.values()):
@@ -106,18 +121,18 @@ def match_videos(results: ResultsFile, by_name: Mapping[str, Sequence[Record]]) 
     return matched
 
 
-def _match_namesakes(paths: Sequence[str], records: Sequence[Record], file: str) -> dict[str, Record]:
+def _match_namesakes(paths: Sequence[str], videos: Sequence[NamedVideo], file: str) -> dict[str, Record]:
     """Match paths and records that all have one file name. Each must be the other's only closest match."""
-    record_paths = list(map(get_video_path, records))
+    record_paths = [video.path for video in videos]
     matched = {}
     for path in paths:
-        best, *tied = (records[index] for index in _find_closest(path, record_paths))
-        if rivals := [record.method for record in tied if record.method != best.method]:
+        (best_path, best), *tied = (videos[index] for index in _find_closest(path, record_paths))
+        if rivals := [record.method for _, record in tied if record.method != best.method]:
             raise ConfigError(
                 f"--import {file}: {reverse_any_path(path)[0]} matches videos of both {best.method} and "
                 f"{rivals[0]}. Use --import MODEL=FILE"
             )
-        if not tied and _find_closest(get_video_path(best), paths) == [paths.index(path)]:
+        if not tied and _find_closest(best_path, paths) == [paths.index(path)]:
             matched[path] = best
     return matched
 

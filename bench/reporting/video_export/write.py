@@ -15,12 +15,12 @@ from bench._system.console import abbreviate, count_noun, escape_text, log_messa
 from bench._system.resources import count_usable_cores
 from bench.analysis.records.sources import gather
 from bench.errors import StoreError
+from bench.inputs.export_names import format_vbench_prompt, name_videos
 from bench.inputs.manifest import SEAMS_COLUMN
 from bench.reporting.folder import lock_report_folder
 from bench.reporting.progress_events import ReportProgress
 from bench.reporting.video_export.encoding import copy_losslessly, encode_h264
 from bench.reporting.video_export.folder import ExportedVideo, ExportFolder
-from bench.reporting.video_export.names import format_vbench_prompt, name_videos
 from bench.reporting.video_export.selection import describe_video, select_videos
 from bench.store.file_operations import list_visible
 from bench.store.own_files import warn_of_renames

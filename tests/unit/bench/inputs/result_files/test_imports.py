@@ -379,3 +379,35 @@ def test_a_model_stays_comparable_if_only_its_file_proves_the_suite(tmp_path):
     }
     records = report(write_run(tmp_path / "run", scores)).results.records
     assert not find_other_settings(records, "subject_consistency")
+
+
+def test_exported_names_match_the_samples_that_export_gave_them(tmp_path):
+    def add_sample(store, method, seed, **fields):
+        video = record(method, Prompt("p0", "A fox: B/W"), 0.0, 32, scores={})
+        video = replace(video, key=f"{seed:0{len(video.key)}}", seed=seed, video_sha256=f"{method}{seed}", **fields)
+        run = store.info_or_none()
+        store.open(replace(run, seeds=(*run.seeds, seed), cells=(*run.cells, video.cell_name)))
+        store.save(video)
+
+    def find_scores(stores, *imports):
+        records = gather(stores, imports=imports).records
+        return {(own.method, own.seed): own.scores["color"].value for own in records if "color" in own.scores}
+
+    store, other = (write_run(tmp_path / name, {"oak": {}, "elm": {}}, ["A fox: B/W"], generated=True) for name in "ab")
+    add_sample(store, "oak", 3, status="failed")
+    add_sample(store, "oak", 7)
+    add_sample(other, "oak", 1)
+    videos = [{"video_path": f"v/oak/A fox B W-{index}.mp4", "video_results": index / 2} for index in (0, 2)]
+    file = tmp_path / "eval_results.json"
+    file.write_text(json.dumps({"color": [0.5, videos]}))
+    expected = {("oak", 0): 0.0, ("oak", 7): 1.0}
+    assert find_scores([store], f"oak={file}") == find_scores([store], str(file)) == expected
+    assert find_scores([store, other], f"oak={file}") == expected
+    with pytest.raises(ConfigError):
+        find_scores([store], f"oak={file}", f"elm={file}")
+
+    save_imports([str(file)], store)
+    assert find_scores([store]) == expected
+    add_sample(store, "oak", 1)
+    add_sample(store, "oak", 2)
+    assert find_scores([store]) == {}, "the index 2 now belongs to another video"

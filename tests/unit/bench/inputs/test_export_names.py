@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from bench.config.prompt import Prompt
-from bench.reporting.video_export.names import name_videos
+from bench.inputs.export_names import name_videos
 from tests.support.stores import record
 
 

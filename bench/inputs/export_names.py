@@ -62,6 +62,13 @@ def name_videos(records: Sequence[Record], *, is_case_sensitive: bool) -> dict[s
     }
 
 
+def list_exported_paths(records: Sequence[Record]) -> dict[str, set[str]]:
+    """Return the paths that `export` gives each generated video of a whole run on any file system, by key."""
+    variants = [name_videos(records, is_case_sensitive=is_case_sensitive) for is_case_sensitive in (True, False)]
+    generated = [record for record in records if not record.source and not record.joined_from]
+    return {record.key: {f"{record.method}/{names[record.key]}" for names in variants} for record in generated}
+
+
 def _assign_stems(texts: Collection[str], *, is_case_sensitive: bool) -> dict[str, str]:
     """Return a distinct stem for each prompt. Of those that collide, a prompt that needs no change keeps its name.
 
