@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from bench._system.console import log_message, stderr_is_terminal
+from bench._system.console import join_words, log_message, stderr_is_terminal
 from bench.config.protocol import check_protocol
 from bench.execution.external_scoring import save_chunk_times
 from bench.execution.phases import Progress
@@ -23,6 +23,7 @@ from bench.planning.scoring_settings import read_prompt_requirements
 from bench.reporting.planned_warnings import log_too_few_prompts
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
 from bench.store.store import open_store
+from metrics.cards import metrics_for_question
 
 
 def score_videos(
@@ -69,6 +70,7 @@ def score_videos(
     compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS
     if videos:
         log_message(format_plan(work.grid, videos, compact))
+    _warn_of_missing_prompts(work)
     if not options.reference:  # A distance from a reference needs no ranking.
         log_too_few_prompts(work)
     for line in summarize_reference_pairs(work.grid, work.pairs):
@@ -84,3 +86,10 @@ def score_videos(
     for warning in save_chunk_times(timings, work.part.cells, work.store):
         log_message(f"warning: {warning}")
     return work, summary
+
+
+def _warn_of_missing_prompts(work: PreparedWork) -> None:
+    """Warn if `--metrics` names metrics that need prompts, and no video has one."""
+    names = [name for name in work.grid.named_metrics if name in metrics_for_question("prompt")]
+    if names and work.grid.cells and not any(cell.prompt.text for cell in work.grid.cells):
+        log_message(f"warning: no video has a prompt, so {join_words(names)} cannot be scored. Pass --prompts FILE")

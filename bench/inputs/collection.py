@@ -21,6 +21,7 @@ from bench.inputs.embedded import (
     attach_metadata,
     check_embedded_prompts,
 )
+from bench.inputs.export_names import MANIFEST_FILE, RECEIPTS_FOLDER
 from bench.inputs.extra_columns import ID_COLUMN, format_extra_value, merge_extra_columns
 from bench.inputs.folders import (
     DiscoveredVideos,
@@ -59,7 +60,7 @@ from bench.inputs.tables.columns import normalize_column_name
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.inputs.unknown_columns import check_model_columns, describe_split_models
 from bench.inputs.unread_fields import format_warning
-from generators.paths import is_dir
+from generators.paths import is_dir, is_file
 from metrics.decoding.headers import read_header
 from metrics.decoding.source_checks import absolute_path, stored_file
 from metrics.errors import VideoError
@@ -329,25 +330,36 @@ def _check_ids_against_names(videos: Sequence[VideoEntry], matched: Sequence[Lis
 
 def _collect_with_local_prompts(source: DiscoveredVideos, options: ListOptions) -> list[VideoEntry]:
     """Return the videos of one path argument, with prompts from its metadata table, prompt list or caption files."""
+    folder = absolute_path(source.argument)
     if source.metadata is not None:
-        folder = absolute_path(source.argument)
-        videos = _apply_metadata_table(_build_entries(source), folder, source.metadata, options)
+        listed = read_manifest(source.metadata, options.has_interval)
+        videos = _apply_metadata_table(_build_entries(source), listed, folder, source.metadata, options)
         return _check_manifest(videos, str(source.metadata))
     if source.prompts is not None:
         entries = options.read(str(source.prompts), source.videos, _is_svi_schedule(str(source.prompts), [source]))
         return pair_with_list(_build_entries(source, entries), entries, str(source.prompts), options.names)
+    if listed := _read_export(folder):
+        manifest = folder.parent / MANIFEST_FILE
+        videos = _apply_metadata_table(_build_entries(source), listed, folder, manifest, options)
+        return _check_manifest(videos, str(manifest))
     captioned = _attach_captions(_build_entries(source), options.has_interval)
     return [apply_pattern_seed(video, options.names) for video in captioned]
 
 
+def _read_export(folder: Path) -> list[VideoEntry]:
+    """Return the manifest's rows for the videos in a model's folder that `export` wrote. The folder names the model."""
+    manifest = folder.parent / MANIFEST_FILE
+    if not (is_dir(folder.parent / RECEIPTS_FOLDER) and is_file(manifest) and is_dir(folder)):
+        return []
+    present = set(list_visible_entries(folder))
+    return [replace(video, method="") for video in read_manifest(manifest) if Path(video.path) in present]
+
+
 def _apply_metadata_table(
-    videos: Sequence[VideoEntry], folder: Path, metadata: Path, options: ListOptions
+    videos: Sequence[VideoEntry], rows: Sequence[VideoEntry], folder: Path, metadata: Path, options: ListOptions
 ) -> list[VideoEntry]:
     """Return the videos that a folder's metadata table lists, followed by the folder's other videos."""
-    listed = [
-        replace(video, folder=folder) if folder in absolute_path(video.path).parents else video
-        for video in read_manifest(metadata, options.has_interval)
-    ]
+    listed = [replace(video, folder=folder) if folder in absolute_path(video.path).parents else video for video in rows]
     listed_paths = {absolute_path(video.path) for video in listed}
     unlisted = [video for video in videos if absolute_path(video.path) not in listed_paths]
     if unlisted:

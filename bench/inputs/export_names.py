@@ -13,6 +13,9 @@ from bench.config.prompt import Prompt
 from bench.inputs.known_lists import compute_short_hashes, load_known_lists
 from bench.store.records import Record
 
+MANIFEST_FILE, PROMPTS_SUFFIX, RECEIPTS_FOLDER = "manifest.jsonl", ".prompts.json", ".export"
+"""The entries of an export beside the folders of its models."""
+
 MAX_STEM_BYTES = 220
 """Of a name's 255 bytes, the rest is left for the numbers and for the suffixes of VBench-Long's clips.
 

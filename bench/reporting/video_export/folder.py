@@ -19,6 +19,7 @@ from typing import Annotated, Any
 import msgspec
 
 from bench._system.grouping import group_by
+from bench.inputs.export_names import MANIFEST_FILE, PROMPTS_SUFFIX, RECEIPTS_FOLDER
 from bench.store.backends import Folder
 from bench.store.file_operations import (
     TEMPORARY_PATTERN,
@@ -33,8 +34,6 @@ from bench.store.mounts import atomic_seekable_write
 from bench.store.own_files import find_digest, is_taken, set_aside, write_outputs
 from bench.store.records import Name
 from generators.paths import exists
-
-MANIFEST_FILE, PROMPTS_SUFFIX, RECEIPTS_FOLDER = "manifest.jsonl", ".prompts.json", ".export"
 
 
 class ExportedVideo(msgspec.Struct, frozen=True):

@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 from bench.config.prompt import Prompt
+from bench.inputs.collection import collect
 from bench.inputs.manifest import read_manifest
 from bench.store.ffv1 import VideoWriter
 from bench.store.file_operations import file_digest
@@ -94,6 +95,18 @@ def test_the_lists_have_every_full_prompt_and_a_models_folder_has_only_videos(st
     videos = read_manifest(Path("out/manifest.jsonl"))
     assert [(video.method, video.prompt, video.seams) for video in videos] == [("oak", p.text, (2,)) for p in PROMPTS]
     assert [(text.at, text.text, text.cut) for text in videos[2].texts] == [("0", "rain", False), ("2", "sun", True)]
+
+
+def test_a_models_folder_is_scored_with_the_prompts_of_its_export(store, run_command):
+    run_command("export run --out out")
+    videos = collect(["out/oak"], "", "")
+    assert [(video.model_folder.name, video.prompt) for video in videos] == [("oak", own.text) for own in PROMPTS]
+    assert "no video has a prompt" not in run_command("score out/oak --profile mini --metrics clip --dry-run").text
+
+    Path("out/oak").rename("oak")
+    warning = "no video has a prompt, so clip cannot be scored. Pass --prompts"
+    assert warning in run_command("score oak --profile mini --metrics clip,scuts --dry-run").text
+    assert warning not in run_command("score oak --profile mini --dry-run").text
 
 
 def test_a_second_export_writes_only_what_is_missing_and_keeps_every_other_file(store, run_command):
