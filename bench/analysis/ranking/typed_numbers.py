@@ -12,18 +12,22 @@ from typing import NamedTuple
 
 MULTIPLIERS = {"k": 10**3, "K": 10**3, "M": 10**6, "B": 10**9, "G": 10**9, "T": 10**12}
 
-_MISSING = re.compile(r"[-‐‑‒–—―−]*|n/a|n\.a\.|na|nan", re.IGNORECASE)
+_MISSING = re.compile(r"[-‐‑‒–—―−]*|n/a|n\.a\.|na|nan|oom|/", re.IGNORECASE)
 
 _NUMBER = re.compile(
-    r"""(?P<sign>[-+−]?)
+    r"""(?P<sign>[-+−]?)(?:(?P<currency>[$€£¥])\s?)?
     (?: (?P<grouped>[1-9][0-9]{0,2}(?:,[0-9]{3})+(?:\.[0-9]+)? | [1-9][0-9]{0,2}(?:\s[0-9]{3})+(?:\.[0-9]+)?)
       | (?P<decimal_comma>[0-9]+,[0-9]+)
       | (?P<plain>(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]{1,2})?) )
     (?:\s?±\s?[0-9.,]+)?
-    \s?(?P<suffix>[A-Za-zµμ%×/]*)
+    \s?(?P<suffix>[A-Za-zµμ%×/$€£¥]*)
+    (?:\s?±\s?[$€£¥]?[0-9.,]+\s?[A-Za-zµμ%×/$€£¥]*)?
     \s?[*†‡§¶]*""",
     re.VERBOSE,
 )
+
+_UNIT_WORD = re.compile(r"(x|fps)|(step|frame|token|gpu|nfe|sec|second|min|minute|hour|day)s?", re.IGNORECASE)
+"""The units whose case and plural mean nothing. Others must be equal as typed, because of Mb and MB, or m and ms."""
 
 _ONE_SEPARATOR = re.compile(r"[1-9][0-9]{0,2}[.,][0-9]{3}")
 """A number whose separator may mark either the thousands or the decimals."""
@@ -43,7 +47,7 @@ class _TypedNumber(NamedTuple):
 
 
 def is_missing(text: str) -> bool:
-    """Return whether a cell states no value: it is empty, a dash or `n/a`."""
+    """Return whether a cell states no value: it is empty, a dash, a slash, `n/a` or `OOM`."""
     return _MISSING.fullmatch(text) is not None
 
 
@@ -68,7 +72,15 @@ def _parse(text: str) -> _TypedNumber:
     magnitude = Decimal(digits.replace(",", ".") if has_decimal_comma else re.sub(r"[,\s]", "", digits))
     multiplier = MULTIPLIERS.get(match["suffix"], 1)
     value = float(magnitude * multiplier) * (-1 if match["sign"] in ("-", "−") else 1)
-    return _TypedNumber(text, digits, has_decimal_comma, multiplier, match["suffix"] if multiplier == 1 else "", value)
+    unit = (match["currency"] or "") + (_normalize_unit(match["suffix"]) if multiplier == 1 else "")
+    if "€" in unit and "." in digits and _ONE_SEPARATOR.fullmatch(digits):
+        raise UnreadableNumberError(f"the point in “{text}” may mark the thousands or the decimals")
+    return _TypedNumber(text, digits, has_decimal_comma, multiplier, unit, value)
+
+
+def _normalize_unit(unit: str) -> str:
+    word = _UNIT_WORD.fullmatch(unit.replace("×", "x"))
+    return (word[1] or word[2]).lower() if word else unit
 
 
 def _refuse_second_reading(number: _TypedNumber, column: Sequence[_TypedNumber]) -> None:
