@@ -75,7 +75,7 @@ def _parse_lengths(
     type=click.Path(path_type=Path),
     metavar="FILE",
     help="Add your own columns, such as parameters and FPS, to the main table and the ablation. FILE is a table with "
-    "the column model. A header that ends in ↑ or ↓ gets marks. The column cite has BibTeX keys.",
+    "the column model. A header with one ↑ or ↓ gets marks. The column cite has BibTeX keys.",
 )
 @click.option(
     "--prompts",

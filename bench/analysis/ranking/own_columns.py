@@ -18,9 +18,12 @@ SCHEMA = TableSchema("--columns", columns=("method",), required=("method",))
 
 DIRECTIONS: Mapping[str, Literal["lower", "higher"]] = {"↓": "lower", "↑": "higher"}
 
+_ARROW = re.compile(r"\s*[(\[]\s*[↓↑]\s*[)\]]|(?<=[(\[])[↓↑],?\s*|,?\s*[↓↑]")
+"""An arrow in a header, with the brackets or the comma that only it needs."""
+
 CITE_HEADER = "cite"
 
-BIBTEX_KEY = re.compile(r"\w[\w:./+-]*")
+BIBTEX_KEY = re.compile(r"\w[\w:./+'-]*")
 """A key is the only text of a user that LaTeX gets unescaped, so it must have no special character."""
 
 
@@ -85,10 +88,15 @@ def _parse_keys(value: object, where: str) -> tuple[str, ...]:
     """Return the keys in a list, or in a cell that separates them with commas or semicolons."""
     cells = [str(cell) for cell in (value if isinstance(value, list) else [value]) if cell is not None]
     keys = [key.strip() for cell in cells for key in re.split("[,;]", cell) if not is_missing(key.strip())]
+    if unsupported := [key for key in keys if "&" in key and BIBTEX_KEY.fullmatch(key.replace("&", ""))]:
+        raise ConfigError(
+            f"{where}: the key {unsupported[0]!r} is unsupported in a table, where & separates the columns. Rename it "
+            f"in the column `{CITE_HEADER}` and in your .bib file"
+        )
     if invalid := [key for key in keys if not BIBTEX_KEY.fullmatch(key)]:
         raise ConfigError(
             f"{where}: {invalid[0]!r} in the column `{CITE_HEADER}` is not a BibTeX key. Write only keys, such as "
-            "yin2025causvid, with commas between them. A key consists of letters, digits and _ : . / + -"
+            "yin2025causvid, with commas between them. A key consists of letters, digits and _ : . / + ' -"
         )
     return tuple(dict.fromkeys(keys))
 
@@ -108,6 +116,7 @@ def _find_model(row: Row, shown: Titles, known: Titles, seen: Collection[str]) -
 
 
 def _build_column(header: str, texts: Mapping[str, str]) -> OwnColumn:
-    if header[-1:] in DIRECTIONS:
-        return OwnColumn(header[:-1].rstrip(), DIRECTIONS[header[-1]], texts)
+    arrows = [character for character in header if character in DIRECTIONS]
+    if len(arrows) == 1:
+        return OwnColumn(_ARROW.sub("", header).strip(), DIRECTIONS[arrows[0]], texts)
     return OwnColumn(header, "neither", texts)

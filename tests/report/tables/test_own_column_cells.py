@@ -62,11 +62,23 @@ def test_values_are_printed_as_typed_and_a_ranked_rows_unreadable_cell_prevents_
         ("model,FPS\nalpha,1\nAlpha,2\n", "row 3: 'Alpha' already has a row"),
         ("model\nalpha\n", "has no values"),
         ("model,cite\nalpha,a}\\input{b\n", "row 2: .* is not a BibTeX key"),
+        ("model,cite\nalpha,2019A&A...1\n", "row 2: .* is unsupported in a table"),
     ],
 )
 def test_an_invalid_file_is_refused(contest, text, problem):
     with pytest.raises(ConfigError, match=problem):
         load_own_columns(contest, write_columns(text))
+
+
+def test_one_arrow_anywhere_gives_the_direction_and_a_key_may_have_an_apostrophe(contest):
+    header = 'model,cite,FPS (↑),↓ Steps,Time ↓ (s),"VRAM (GB, ↓)",Gain ↑↓'
+    report = load_own_columns(contest, write_columns(f"{header}\nalpha,o'neil2025,1,2,3,4,5\n"))
+    columns = {column.title: column.better for column in report.own_columns}
+    assert columns == dict.fromkeys(["Steps", "Time (s)", "VRAM (GB)"], "lower") | {
+        "FPS": "higher",
+        "Gain ↑↓": "neither",
+    }
+    assert report.citations == {"alpha": ("o'neil2025",)}
 
 
 def test_a_hidden_model_is_accepted_and_every_format_has_text():
