@@ -52,7 +52,9 @@ class Cause(Enum):
     OTHER_RATE = auto()
     OTHER_COMPRESSION = auto()
     OTHER_FRAMING = auto()
-    OTHER_CONDITIONS = auto()
+    OTHER_HARDWARE = auto()
+    TWO_VIDEO_FOLDERS = auto()
+    MISSING_PART = auto()
     FROZEN_RESULTS = auto()
     BROKEN = auto()
     STATIC = auto()
@@ -78,6 +80,9 @@ STATIC_ROWS = (Cause.FROZEN_RESULTS, Cause.STATIC)
 
 OTHER_FORMATS = (Cause.OTHER_SIZE, Cause.OTHER_RATE, Cause.OTHER_COMPRESSION, Cause.OTHER_FRAMING)
 """The causes that concern the format of the videos. Their `label` names the property that differs."""
+
+PROTOCOL_CAUSES = (Cause.OTHER_HARDWARE, Cause.TWO_VIDEO_FOLDERS, Cause.MISSING_PART)
+"""The causes that concern only the columns of a protocol's table."""
 
 DOUBTFUL_STABILITY = (*STATIC_ROWS, Cause.STAGNANT, Cause.NO_DEGRADATION_SCORE)
 """The causes for which a video without a failure is not to a model's credit."""

@@ -1,6 +1,6 @@
 """The input and the output of a rule in `bench.analysis.exclusion_rules.rules`."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
@@ -26,6 +26,24 @@ class Match(NamedTuple):
     rivals: Iterable[str] = ()
 
 
+class ProtocolEntry(NamedTuple):
+    """The origin of one model's values in a protocol's table. The collections name columns of that table.
+
+    Attributes:
+        is_ranked: Whether the row is ranked.
+        hardware: The hardware that generated its videos.
+        measured_speeds: The speeds that were measured, and not imported.
+        partly_replaced: The columns whose result files cover two folders of videos.
+        incomplete: The columns that lack a part of the score which other models have.
+    """
+
+    is_ranked: bool
+    hardware: object
+    measured_speeds: Collection[str]
+    partly_replaced: Collection[str]
+    incomplete: Collection[str]
+
+
 @dataclass(frozen=True, eq=False)
 class Contest:
     """The videos that are compared, and the exclusions that the earlier rules have found.
@@ -35,6 +53,7 @@ class Contest:
         sources: The runs behind them, or None if only the records are known.
         method_infos: The descriptions of the methods that are known.
         pending: The number of each model's planned videos that have not been attempted yet.
+        protocol_entries: Each model's entry in a protocol's table, if that table is being ranked.
         exclusions: Filled by `find_exclusions`.
     """
 
@@ -42,6 +61,7 @@ class Contest:
     sources: Sources | None = None
     method_infos: Mapping[str, MethodInfo] = field(default_factory=dict)
     pending: Mapping[str, int] = field(default_factory=dict)
+    protocol_entries: Mapping[str, ProtocolEntry] = field(default_factory=dict)
     exclusions: list[Exclusion] = field(default_factory=list, init=False)
 
     @cached_property

@@ -4,12 +4,12 @@ Every table, curve, data file and the gate read the resulting exclusions. To add
 that yields a `Match`, and list both in `RULES`. docs/reference/ranking-rules.md states the rules for users.
 """
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from bench.analysis.exclusion_rules import comparable, eligible, gate_advice, winners
-from bench.analysis.exclusion_rules.contest import Contest, Match
-from bench.analysis.exclusions import Cause, Exclusion, Level, Output
+from bench.analysis.exclusion_rules import comparable, eligible, gate_advice, protocol_columns, winners
+from bench.analysis.exclusion_rules.contest import Contest, Match, ProtocolEntry
+from bench.analysis.exclusions import PROTOCOL_CAUSES, Cause, Exclusion, Level, Output
 from bench.store.records import Record
 
 TABLE, ABLATION, GATE = Output
@@ -55,6 +55,9 @@ RULES = (
     Rule(Cause.OTHER_RATE, Level.NOT_COMPARED, comparable.find_other_rates, gate_advice=gate_advice.on_rate),
     Rule(Cause.OTHER_COMPRESSION, Level.NOT_COMPARED, comparable.find_other_compression),
     Rule(Cause.OTHER_FRAMING, Level.NOT_COMPARED, comparable.find_bars_or_judder),
+    Rule(Cause.OTHER_HARDWARE, Level.NOT_COMPARED, protocol_columns.find_other_hardware),
+    Rule(Cause.TWO_VIDEO_FOLDERS, Level.NOT_COMPARED, protocol_columns.find_two_video_folders),
+    Rule(Cause.MISSING_PART, Level.NOT_COMPARED, protocol_columns.find_missing_parts, keeps_p_values=True),
     # Rows that are not ranked. The gate has its own, stricter rule on missing videos: it fails for any of them.
     Rule(Cause.FROZEN_RESULTS, Level.NOT_RANKED, eligible.find_frozen_results),
     Rule(Cause.BROKEN, Level.NOT_RANKED, eligible.find_broken_models),
@@ -88,6 +91,13 @@ def find_exclusions(contest: Contest, output: Output = TABLE, *, only_means: boo
             found = [_to_exclusion(rule, match) for match in rule.find(contest)]
             contest.exclusions.extend(exclusion for exclusion in found if exclusion.methods)
     return tuple(contest.exclusions)
+
+
+def find_protocol_exclusions(entries: Mapping[str, ProtocolEntry]) -> list[Exclusion]:
+    """Apply the rules on the columns of a protocol's table, which need the values of that table."""
+    contest = Contest(records=(), protocol_entries=entries)
+    rules = [rule for rule in RULES if rule.cause in PROTOCOL_CAUSES]
+    return [_to_exclusion(rule, match) for rule in rules for match in rule.find(contest)]
 
 
 def _to_exclusion(rule: Rule, match: Match) -> Exclusion:

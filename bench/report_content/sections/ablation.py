@@ -23,7 +23,7 @@ from bench.analysis.dataframes.comparisons import (
     prompt_codes,
 )
 from bench.analysis.exclusion_rules.flags import FlagKind
-from bench.analysis.exclusions import Cause, Exclusion, Output, find_obstacle, select_exclusions
+from bench.analysis.exclusions import PROTOCOL_CAUSES, Exclusion, Output, find_obstacle, select_exclusions
 from bench.analysis.ranking.broken_pairs import find_broken_pairs, tie_broken_pairs
 from bench.analysis.ranking.rows import TableRow, has_any_mean
 from bench.analysis.records.selection import find_shown_model, list_selected_names
@@ -180,7 +180,7 @@ def _select_protocol_rows(table: ProtocolTable, models: Sequence[TableRow]) -> d
     for model in (model for model in models if model.method in tested_rows):
         row = tested_rows[model.method]
         exclusions = translate_exclusions(table.protocol, model.exclusions, values[model.method])
-        exclusions += tuple(own for own in row.exclusions if own.cause is Cause.OTHER_CONDITIONS)
+        exclusions += tuple(own for own in row.exclusions if own.cause in PROTOCOL_CAUSES)
         rows[model.method] = replace(row, exclusions=exclusions)
     return rows
 

@@ -13,7 +13,9 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import compare_values, prompt_codes
-from bench.analysis.exclusions import Cause, Exclusion, Level
+from bench.analysis.exclusion_rules.contest import ProtocolEntry
+from bench.analysis.exclusion_rules.rules import find_protocol_exclusions, get_rule
+from bench.analysis.exclusions import Exclusion, select_exclusions
 from bench.analysis.ranking.marks import Ranking, rank_models, sort_rows, withhold_tests
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
@@ -92,7 +94,10 @@ def rank_protocol(
     sums = {name: expand_column(protocol, name) for name in columns if any(name in row for row in means.values())}
     infos = {name: describe_column(name, columns[name], better.get(name, "neither")) for name in sums}
     totals = [infos[name] for name in sort_totals(protocol, sums)]
-    rows = _exclude_columns(protocol, rows, sums, values)
+    exclusions = find_protocol_exclusions(_describe_entries(protocol, results, rows, values))
+    after_tests = [exclusion for exclusion in exclusions if get_rule(exclusion).keeps_p_values]
+    rows = [replace(row, exclusions=translate_exclusions(protocol, row.exclusions, values[row.method])) for row in rows]
+    rows = _exclude(rows, [exclusion for exclusion in exclusions if exclusion not in after_tests], sums)
     prompts = prompt_codes(results.scores_with(()))
 
     summaries: dict[str, dict[str, Summary]] = {row.method: {} for row in rows}
@@ -119,10 +124,7 @@ def rank_protocol(
 
     decimals = {name: columns[name].decimals for name in sums}
     rows = [replace(row, scores=summaries[row.method], decimals=decimals) for row in rows]
-    # This follows the tests, so the data files keep them.
-    unequal = [gap for gap in find_clip_gaps(results.sources, protocol) if gap.is_unequal]
-    gaps = {row.method: {gap.dimension for gap in unequal if gap.method == row.method} for row in rows}
-    rows = [_exclude(row, gaps[row.method], sums, "a part of the score is missing") for row in rows]
+    rows = _exclude(rows, after_tests, sums)
     rankings = {name: _rank_column(rows, info, comparisons, obstacles[name]) for name, info in infos.items()}
     metric_names = {metric.name for metric in results.info.metrics}
     notes = _explain_untested(rows, totals, obstacles)
@@ -157,14 +159,12 @@ def _with_means(row: TableRow, means: Mapping[str, float]) -> TableRow:
     return replace(row, scores={name: replace(summary, mean=means.get(name)) for name, summary in row.scores.items()})
 
 
-def _exclude(row: TableRow, columns: Collection[str], sums: Mapping[str, ColumnSum], reason: str) -> TableRow:
-    """Return a row that is also not compared in some columns, nor in their totals."""
-    if not columns:
-        return row
-    exclusion = Exclusion(
-        Cause.OTHER_CONDITIONS, Level.NOT_COMPARED, frozenset([row.method]), reason, _add_totals(columns, sums)
-    )
-    return replace(row, exclusions=(*row.exclusions, exclusion))
+def _exclude(
+    rows: Sequence[TableRow], exclusions: Sequence[Exclusion], sums: Mapping[str, ColumnSum]
+) -> list[TableRow]:
+    """Return the rows with further exclusions, which also cover the totals of their columns."""
+    extended = [replace(exclusion, columns=_add_totals(exclusion.columns or (), sums)) for exclusion in exclusions]
+    return [replace(row, exclusions=(*row.exclusions, *select_exclusions(extended, row.method))) for row in rows]
 
 
 def _add_totals(columns: Collection[str], sums: Mapping[str, ColumnSum]) -> frozenset[str]:
@@ -178,20 +178,22 @@ def sort_totals(protocol: Protocol, columns: Mapping[str, object]) -> list[str]:
     return sorted((name for name in columns if name in formulas), key=lambda name: name in terms)
 
 
-def _exclude_columns(
-    protocol: Protocol, rows: Sequence[TableRow], sums: Mapping[str, ColumnSum], values: Mapping[str, ModelValues]
-) -> list[TableRow]:
-    """Return the rows with their exclusions in the protocol's columns. Speeds are compared only on one hardware."""
-    has_one_hardware = len({row.hardware for row in rows if row.ranked}) == 1
-    excluded = []
+def _describe_entries(
+    protocol: Protocol, results: Results, rows: Sequence[TableRow], values: Mapping[str, ModelValues]
+) -> dict[str, ProtocolEntry]:
+    """Return what the rules need to know about each model's values."""
+    gaps = [gap for gap in find_clip_gaps(results.sources, protocol) if gap.is_unequal]
+    entries = {}
     for row in rows:
         own = values[row.method]
-        speeds = [name for name in own if protocol.columns[name].speed and not own[name].is_imported]
-        replaced = [name for name in own if own[name].is_partly_replaced]
-        translated = replace(row, exclusions=translate_exclusions(protocol, row.exclusions, own))
-        translated = _exclude(translated, [] if has_one_hardware else speeds, sums, "the hardware differs")
-        excluded.append(_exclude(translated, replaced, sums, "the result files mix two folders of videos"))
-    return excluded
+        entries[row.method] = ProtocolEntry(
+            is_ranked=row.ranked,
+            hardware=row.hardware,
+            measured_speeds=[name for name in own if protocol.columns[name].speed and not own[name].is_imported],
+            partly_replaced=[name for name in own if own[name].is_partly_replaced],
+            incomplete=[gap.dimension for gap in gaps if gap.method == row.method],
+        )
+    return entries
 
 
 def translate_exclusions(

@@ -8,7 +8,7 @@ import pytest
 
 from bench.analysis.exclusion_rules.comparable import OUTDATED_FRAMES
 from bench.analysis.exclusion_rules.rules import RULES
-from bench.analysis.exclusions import Cause, Level, Output
+from bench.analysis.exclusions import PROTOCOL_CAUSES, Cause, Level, Output
 from bench.analysis.results import Results
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
@@ -204,8 +204,14 @@ def test_every_rule_has_a_case():
     """A model that lacks `degradation` beside one that has it gets no time at all, so it never is a rival.
 
     Changed videos need files, and `report` and the gate refuse them. See tests/e2e/score/test_changing_folders.py.
+    The rules of protocols are tested with their tables.
     """
-    assert {rule.cause for rule in RULES} == {*CASES, Cause.NO_DEGRADATION_SCORE, Cause.CHANGED_VIDEOS}
+    assert {rule.cause for rule in RULES} == {
+        *CASES,
+        *PROTOCOL_CAUSES,
+        Cause.NO_DEGRADATION_SCORE,
+        Cause.CHANGED_VIDEOS,
+    }
 
 
 @pytest.mark.parametrize(
