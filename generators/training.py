@@ -23,9 +23,9 @@ from typing import Any, ClassVar, Literal
 import numpy as np
 import torch
 from accelerate import Accelerator
-from diffusers.training_utils import EMAModel
 from torch import Tensor, nn
 
+from generators.checkpoint_migration import Ema, load_single_file_checkpoint
 from generators.paths import is_dir, is_file
 
 Schedule = Literal["constant", "cosine"]
@@ -171,7 +171,7 @@ def train[T](task: TrainingTask, folder: Path, weights: Path, until: int | None 
         if accelerator.is_main_process:
             _truncate_log(folder, progress.step)
     elif is_file(legacy_checkpoint):
-        progress.step = _load_legacy_checkpoint(legacy_checkpoint, network, ema, optimizer)
+        progress.step = load_single_file_checkpoint(legacy_checkpoint, network, ema, optimizer)
     elif accelerator.is_main_process:
         _truncate_log(folder, -1)  # An earlier attempt may have ended before its first checkpoint.
 
@@ -213,16 +213,6 @@ def train[T](task: TrainingTask, folder: Path, weights: Path, until: int | None 
         yield progress.step, loss
     if progress.step == recipe.steps:
         export()
-
-
-class Ema(EMAModel):  # type: ignore[misc]
-    """Exponential moving average of the trainable parameters."""
-
-    def load_state_dict(self, state: dict[str, Any]) -> None:
-        """Load a state, also in the format of release 0.2.0, whose keys diffusers would silently ignore."""
-        if "averages" in state:
-            state = {"optimization_step": state["steps"], "shadow_params": state["averages"]}
-        super().load_state_dict(state)
 
 
 @dataclass
@@ -285,24 +275,6 @@ def _optimizer_step(
 def latest_checkpoint(folder: Path) -> Path | None:
     """Return the newest complete checkpoint in `folder`, or None."""
     return next((folder / name for name in ("checkpoint", "checkpoint.old") if is_dir(folder / name)), None)
-
-
-def _load_legacy_checkpoint(file: Path, network: nn.Module, ema: Ema, optimizer: torch.optim.Optimizer) -> int:
-    """Load a toy model's single-file checkpoint from release 0.2.0 or earlier, and return its step."""
-    state = torch.load(file, map_location=torch.get_default_device(), weights_only=True)
-    try:
-        network.load_state_dict(state["average"])
-        ema.load_state_dict(
-            {"steps": state["step"], "averages": [p.detach().clone() for p in trainable_parameters(network)]}
-        )
-        network.load_state_dict(state["network"])
-        optimizer.load_state_dict(state["optimiser"])
-    except RuntimeError as cause:
-        raise ValueError(
-            f"the checkpoint {file} does not match this model. Finish the run with the release that started it, or "
-            f"remove the file"
-        ) from cause
-    return int(state["step"])
 
 
 def _save_checkpoint(accelerator: Accelerator, folder: Path) -> None:

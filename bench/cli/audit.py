@@ -30,9 +30,9 @@ def audit(table: str, profile: str, column_names: tuple[str, ...]) -> None:
     TABLE is a CSV, Markdown or LaTeX file, or - for standard input. Exits with 1 if a total does not match.
     """
     from bench.analysis.protocols import audit as auditing
-    from bench.analysis.protocols.printed_tables import read_cells
     from bench.config.profile import load_profile
     from bench.config.protocol import get_protocol, packaged_protocols
+    from bench.inputs.tables.printed_tables import read_cells
     from bench.reporting.renderers.plain_text import format_plain_rows
     from bench.reporting.terminal.screen import detect_screen
 

@@ -15,9 +15,9 @@ from typing import NamedTuple
 import pandas as pd
 
 from bench._system.console import abbreviate
-from bench.analysis.protocols.printed_tables import extract_numbers
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
+from bench.inputs.tables.printed_tables import extract_numbers
 from metrics.aggregation.totals import totals
 from metrics.names import find_name
 

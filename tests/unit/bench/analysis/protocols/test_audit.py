@@ -7,10 +7,10 @@ import pandas as pd
 import pytest
 
 from bench.analysis.protocols.audit import MISMATCH, audit, match_columns
-from bench.analysis.protocols.printed_tables import parse_cells, read_cells
 from bench.cli import main
 from bench.config.protocol import packaged_protocols
 from bench.errors import ConfigError
+from bench.inputs.tables.printed_tables import parse_cells, read_cells
 from tests.conftest import shared_data
 
 PROTOCOLS = packaged_protocols()
