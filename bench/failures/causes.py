@@ -28,7 +28,9 @@ from bench._system.process_signals import describe_exit
 from bench.errors import TRANSIENT_ERRNOS, describe_exception, sanitize, walk_chain
 from bench.store.records import Cause, Failure
 from generators.supervision.exit_codes import name_signal
-from generators.supervision.first_error import CONSEQUENCE, NO_OUTPUT, ErrorFinder, remove_hints
+from generators.supervision.first_error import NO_OUTPUT, ErrorFinder
+from generators.supervision.hints import remove_hints
+from generators.supervision.output_lines import CONSEQUENCE
 
 CRASH_SIGNALS = ("SIGSEGV", "SIGABRT", "SIGILL", "SIGFPE", "SIGTRAP", "SIGSYS")
 

@@ -21,7 +21,7 @@ from bench.errors import ConfigError
 from bench.gate import runs
 from bench.gate.lost_videos import compare_with_and_without, find_lost_pairs
 from bench.gate.metric_comparison import Margin, MetricComparison
-from bench.report_content.sections.protocol_results.build import find_protocol
+from bench.report_content.sections.protocol_results.lookup import find_protocol
 from bench.report_content.sections.protocol_results.values import (
     align_values,
     describe_column,

@@ -16,11 +16,25 @@ import re
 from collections import defaultdict, deque
 from dataclasses import dataclass, field
 
+from generators.supervision.hints import RECOVERY, is_remark, remove_hints
+from generators.supervision.output_lines import (
+    CHAIN,
+    CONSEQUENCE,
+    ERROR,
+    FRAME,
+    IGNORED_EXCEPTION,
+    LAUNCHER_SUMMARY,
+    LOGGED_ERROR,
+    LOST_PEER,
+    NATIVE_ERROR,
+    NOISE,
+    RANK_PREFIX,
+    clean_line,
+    shorten_middle,
+)
+
 LAST_LINES = 15
 """The number of lines that are quoted from the start of an error, and from the end of the output."""
-
-MAX_LINE_LENGTH = 1000
-"""Lines are cut to this length."""
 
 MAX_DESCRIPTION_LENGTH = 1600
 """The characters that all quotes share. A stored message also needs room for the exit code and for advice."""
@@ -28,86 +42,7 @@ MAX_DESCRIPTION_LENGTH = 1600
 MAX_QUOTED_LINES = 100
 """The number of lines that are kept of an error's traceback."""
 
-MAX_EVIDENCE_LENGTH = 100_000
-"""Only the beginning and the end of a longer message are searched for the cause of a failure."""
-
 NO_OUTPUT = "last output: nothing"
-
-TERMINAL_CODE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f]")
-
-RANK_PREFIX = re.compile(r"(\[(rank|default)\d+\]: ?|\d{1,3}: )+")
-"""Starts each line of one process among several, as written by torch.distributed, `torchrun --tee` and `srun -l`."""
-
-REMARK = re.compile(
-    r"^\W*(?i:hint|tip|note|info|debug|warn(ing)?)\b|^\W*[WI]\d{3,4} |\b(WARN(ING)?|INFO|DEBUG)\b|\wWarning: "
-)
-"""A line with a hint, a warning or a progress message, also in the formats of `logging` and glog."""
-
-ADVICE = re.compile(
-    r"^\W*(hint|tip|note|if|when|should|try|consider|use)\b"
-    r"|\b(if (you|it|the|this)|in case|to (avoid|prevent|reduce|save)|(may|might|can|could) (run|cause|lead))\b"
-    r"|\?$",
-    re.IGNORECASE,
-)
-"""A sentence that speaks of what could happen."""
-
-TRAILING_HINT = re.compile(r"\b(hint|tip|note): .*", re.IGNORECASE)
-
-SENTENCE_END = re.compile(r"(?<=[.!?;|])\s+|(?<!\s)\s+(?=\((?:hint|tip|note|if|try|use)\b)", re.IGNORECASE)
-
-RECOVERY = re.compile(r"\b(retrying|trying again|fall(ing|s)? back|continuing|ignor(ed|ing))\b", re.IGNORECASE)
-
-IGNORED_EXCEPTION = "Exception ignored"
-"""Announces an exception in a destructor or an `atexit` function."""
-
-FRAME = re.compile(r'\s+File ".*", line \d+')
-CHAIN = ("During handling of the above exception", "The above exception was the direct cause", "Exception in thread")
-"""Announces an exception that does not replace the previous one."""
-
-# The following patterns see every line. With `match`, `a|.*b` is many times faster than `^a|b` with `search`.
-NOISE = re.compile(
-    r".*Traceback \(most recent call last\)|.*\(most recent call first\)|Extension modules: |frame #\d"
-    r"|[WI]\d{4} .*torch/distributed/(elastic|run)"
-    r"|objc\[\d+\]: Class AVF\w+ is implemented in both "  # macOS, in every process with both PyAV and OpenCV
-)
-
-ERROR = re.compile(r"([\w.]+\.)?(_?[A-Z]\w*Error|\w*Exception)(:|$)|\S+: error: ")
-NATIVE_ERROR = re.compile(
-    r"(terminate called |Fatal Python error|Segmentation fault|Bus error|double free|free\(\)|malloc\(\))"
-    r"|.*Assertion .* failed|\*\*\* .* \*\*\*: terminated"
-)
-"""An error of C++, a CUDA kernel or the C library. A program cannot handle it, so no later error replaces it."""
-
-LOGGED_ERROR = re.compile(r"(?=.*ERROR|.*FATAL|.*CRITICAL).*\b(ERROR|FATAL|CRITICAL)\b|\W*([Ee]rror|[Ff]atal)\b")
-
-CONSEQUENCE = re.compile(r"CalledProcessError|ProcessExitedException|BrokenPipeError|SignalException|ChildFailedError")
-LOST_PEER = re.compile(
-    r"Connection closed by peer|gloo.* reset by peer|remote process exited|collective operation timeout"
-)
-"""These two match errors that only say that another process has failed."""
-
-COMMAND_ARGUMENTS = re.compile(r"(Command '?\['[^']*'), .*(?=\]'? (?:returned|died|timed))")
-"""The arguments that a `CalledProcessError` repeats. They hold the prompt, which says nothing about the failure."""
-
-LAUNCHER_SUMMARY = re.compile(r"failed \(exitcode: (-?\d+)\) local_rank")
-"""Starts torchrun's summary, whose only news is this exit code. Two lines of equals signs enclose the rest."""
-
-
-def remove_hints(text: str) -> str:
-    """Return a message without its warnings and its advice, which are no evidence of what went wrong.
-
-    Example:
-        >>> remove_hints("ValueError: 80 is no valid length. If you run out of memory, use 41.")
-        'ValueError: 80 is no valid length.'
-    """
-    text = COMMAND_ARGUMENTS.sub(r"\1, ...", _shorten(text, MAX_EVIDENCE_LENGTH))
-    lines = [TRAILING_HINT.sub("", line).rstrip() for line in text.splitlines() if not _is_remark(line)]
-    sentences = [sentence for line in lines for sentence in SENTENCE_END.split(line)]
-    return " ".join(sentence for sentence in sentences if sentence and not ADVICE.search(sentence))
-
-
-def _is_remark(line: str) -> bool:
-    return not ERROR.match(line) and bool(REMARK.search(line) or RECOVERY.search(line))
 
 
 @dataclass
@@ -124,6 +59,24 @@ class _Rank:
     announcement: str = ""
     is_in_traceback: bool = False
 
+    def skips(self, line: str) -> bool:
+        """Return whether a line is part of a traceback's frames or announces an exception, and remember which."""
+        if FRAME.match(line) or (self.is_in_traceback and line[0].isspace()):
+            self.is_in_traceback = True
+            return True
+        if line.startswith((*CHAIN, IGNORED_EXCEPTION)):
+            self.announcement = line
+            return True
+        return False
+
+    def is_exception(self, line: str) -> bool:
+        """Return whether a line states an exception. After a traceback, its class may have any name."""
+        return bool(ERROR.match(line) or (self.is_in_traceback and re.match(r"[\w.]+(:|$)", line)))
+
+    def is_replaced_by_exception(self) -> bool:
+        """Return whether the next exception begins a new error. A chained one does not, nor one after a crash."""
+        return not self.error or not (self.announcement or NATIVE_ERROR.match(self.error[0]))
+
 
 class ErrorFinder:
     """Reads the output of a process piece by piece, in constant memory, and remembers what explains a failure."""
@@ -139,7 +92,7 @@ class ErrorFinder:
     def read(self, text: str) -> None:
         """Read more output, which must end with a whole line."""
         for raw_line in text.splitlines():
-            line = _clean_line(raw_line)
+            line = clean_line(raw_line)
             self._raw_lines.append(line)
             prefix = match[0] if (match := RANK_PREFIX.match(line)) else ""
             line = line.removeprefix(prefix).rstrip()
@@ -160,7 +113,7 @@ class ErrorFinder:
             last_output = [line for line in last_output if not LOST_PEER.search(line)]
         parts = {"": self._first_error, "then ": last_errors, "last output: ": last_output}
         quotes = [label + " | ".join(dict.fromkeys(lines)) for label, lines in parts.items() if lines]
-        return "; ".join(_shorten(quote, MAX_DESCRIPTION_LENGTH // len(quotes)) for quote in quotes) or NO_OUTPUT
+        return "; ".join(shorten_middle(quote, MAX_DESCRIPTION_LENGTH // len(quotes)) for quote in quotes) or NO_OUTPUT
 
     def evidence(self) -> str:
         """Return the text from which the cause may be inferred: the last error, and the output after it."""
@@ -177,41 +130,28 @@ class ErrorFinder:
         return [line for rank in self._ranks.values() for line in rank.error]
 
     def _read_line(self, rank: _Rank, line: str) -> None:
-        """Advance a rank by one line. The rank has three independent states:
-
-        - In a traceback, from a frame to the next line without indentation. The indented lines are skipped. The line
-          that ends the traceback is an exception even if its class has an unusual name.
-        - Announced, from a line of `CHAIN` or `IGNORED_EXCEPTION` to the next exception. A chained exception joins the
-          current error, and an ignored one is dropped.
-        - In an error, from an exception, a native error, or a logged error that precedes all others. Later lines join
-          the error. An unannounced exception replaces it, unless the error is native.
-
-        A line that only reports the failure of another process neither begins nor joins an error.
-        """
-        if FRAME.match(line) or (rank.is_in_traceback and line[0].isspace()):
-            rank.is_in_traceback = True
+        """Let a line begin a rank's error, or join it, or only count as recent output."""
+        if rank.skips(line):
             return
-        if line.startswith((*CHAIN, IGNORED_EXCEPTION)):
-            rank.announcement = line
-            return
-        is_exception = ERROR.match(line) or (rank.is_in_traceback and re.match(r"[\w.]+(:|$)", line))
+        is_exception = rank.is_exception(line)
+        is_ignored = is_exception and rank.announcement.startswith(IGNORED_EXCEPTION)
+        begins_error = rank.is_replaced_by_exception() if is_exception else not rank.error and NATIVE_ERROR.match(line)
         rank.is_in_traceback = False
-        announcement = rank.announcement
         if is_exception:
             rank.announcement = ""
-            if announcement.startswith(IGNORED_EXCEPTION):
-                return
-        if CONSEQUENCE.search(line) or LOST_PEER.search(line):
+        if is_ignored:
+            return
+        if CONSEQUENCE.search(line) or LOST_PEER.search(line):  # It only reports the failure of another process.
             self._last_lines.append(line)
             return
-        continues_error = rank.error and (announcement or not is_exception or NATIVE_ERROR.match(rank.error[0]))
-        if continues_error:
-            if len(rank.error) < LAST_LINES:
-                rank.error.append(line.strip())
-        elif is_exception or NATIVE_ERROR.match(line):
+
+        if begins_error:
             self._last_lines.clear()
             self._begin_error(rank, line)
-        elif not self._first_error and LOGGED_ERROR.match(line) and not _is_remark(line):
+        elif rank.error:
+            if len(rank.error) < LAST_LINES:
+                rank.error.append(line.strip())
+        elif not self._first_error and LOGGED_ERROR.match(line) and not is_remark(line):
             self._begin_error(rank, line)
         self._last_lines.append(line.strip())
 
@@ -221,15 +161,3 @@ class ErrorFinder:
         if not self._first_error:
             self._first_error = rank.error  # The same list, which gets the following lines.
             self._first_traceback = "\n".join(self._raw_lines)
-
-
-def _clean_line(line: str) -> str:
-    if not line.isprintable():
-        line = TERMINAL_CODE.sub("", line)
-    if "Command" in line:
-        line = COMMAND_ARGUMENTS.sub(r"\1, ...", line)
-    return line[:MAX_LINE_LENGTH]
-
-
-def _shorten(text: str, length: int) -> str:
-    return text if len(text) <= length else f"{text[: length // 2]} … {text[-length // 2 :]}"

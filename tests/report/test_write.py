@@ -20,7 +20,7 @@ from bench.analysis.exclusion_rules.flags import Flag
 from bench.analysis.ranking.marks import Ranking
 from bench.analysis.stats.intervals import Summary
 from bench.config.protocol import packaged_protocols
-from bench.report_content.sections.protocol_results.build import ProtocolRow, ProtocolTable
+from bench.report_content.sections.protocol_results.table import ProtocolRow, ProtocolTable
 from bench.report_content.sections.report import Report
 from bench.report_content.sentences.footnotes import explain_flags
 from bench.report_content.sentences.notes import make_remarks

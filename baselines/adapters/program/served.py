@@ -37,7 +37,7 @@ from baselines.adapters.program.process_group import ProcessGroup, describe_fail
 from baselines.adapters.program.work_folder import WorkFolder
 from generators.supervision.deadline import Deadline
 from generators.supervision.exit_codes import describe_exit_code
-from generators.supervision.first_error import remove_hints
+from generators.supervision.hints import remove_hints
 from generators.supervision.output_log import OutputLog, OutputReader
 
 MESSAGE_KEYS = frozenset({"ready", "frames", "done", "error"})

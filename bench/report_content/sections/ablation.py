@@ -35,8 +35,8 @@ from bench.errors import ConfigError
 from bench.report_content.sections.ablation_blocks import build_blocks
 from bench.report_content.sections.ablation_content import Ablation, AblationColumn
 from bench.report_content.sections.main_columns import find_table_1_columns
-from bench.report_content.sections.protocol_results.build import ProtocolTable
 from bench.report_content.sections.protocol_results.ranking import translate_exclusions
+from bench.report_content.sections.protocol_results.table import ProtocolTable
 from bench.report_content.sections.protocol_results.values import expand_column
 from bench.report_content.sections.report import Report
 from bench.report_content.sections.report_options import ReportOptions

@@ -42,14 +42,9 @@ from bench.report_content.sections.main_columns import (
     find_table_1_columns,
     find_variants,
 )
-from bench.report_content.sections.protocol_results.build import (
-    ProtocolTable,
-    find_protocol,
-    find_protocol_column,
-    keep_named_totals,
-    protocol_table,
-    sort_by_column,
-)
+from bench.report_content.sections.protocol_results.build import protocol_table
+from bench.report_content.sections.protocol_results.lookup import find_protocol, find_protocol_column
+from bench.report_content.sections.protocol_results.table import ProtocolTable, keep_named_totals, sort_by_column
 from bench.report_content.sections.report import Report
 from bench.report_content.sections.report_options import (
     ReportOptions,

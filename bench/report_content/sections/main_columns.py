@@ -7,7 +7,7 @@ from bench.analysis.protocols.published_table_1 import TABLE_1, find_published_r
 from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.config.catalog import Catalog
-from bench.report_content.sections.protocol_results.build import find_protocol
+from bench.report_content.sections.protocol_results.lookup import find_protocol
 from metrics.api import MetricInfo
 from metrics.registry import BUILT_IN
 

@@ -36,9 +36,7 @@ from bench.report_content.sections.main_columns import (
     has_own_main_table,
     omit_diagnostics,
 )
-from bench.report_content.sections.protocol_results.build import (
-    ProtocolTable,
-)
+from bench.report_content.sections.protocol_results.table import ProtocolTable
 from bench.report_content.sections.stability_curves import WindowCurves, select_curve_rows
 from bench.report_content.sections.table_1_content import Table1Analysis, analyze_table_1
 from bench.report_content.sentences.detector import (

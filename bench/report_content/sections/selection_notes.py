@@ -6,7 +6,7 @@ from bench._system.console import count_noun, join_words, pluralize
 from bench._system.portability import quote_argument
 from bench.analysis.records.sources import Sources
 from bench.analysis.stats.significance import FLIPS_PER_TEST, MIN_FLIPS
-from bench.report_content.sections.protocol_results.build import find_protocol
+from bench.report_content.sections.protocol_results.lookup import find_protocol
 from bench.store.run_info import list_aliases, settings_of_runs
 
 

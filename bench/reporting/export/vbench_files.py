@@ -14,7 +14,8 @@ from bench.config.profile import load_profile
 from bench.config.protocol import MOVING, Column, Protocol, get_protocol
 from bench.errors import ConfigError
 from bench.inputs.result_files.suites import OTHER_SUITES, get_suite
-from bench.report_content.sections.protocol_results.build import find_protocol, protocol_row
+from bench.report_content.sections.protocol_results.build import protocol_row
+from bench.report_content.sections.protocol_results.lookup import find_protocol
 from bench.report_content.sections.protocol_results.values import select_videos, without_other_suites
 from bench.report_content.sections.report import Report
 from bench.reporting.export.data_files import list_video_files

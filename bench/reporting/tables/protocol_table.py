@@ -12,8 +12,8 @@ from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.config import protocol
 from bench.report_content.sections.lengths import merge_notes, merge_sentences
 from bench.report_content.sections.protocol_results.answer import describe_protocol, write_protocol_answer
-from bench.report_content.sections.protocol_results.build import MEASURED, ProtocolRow, ProtocolTable
 from bench.report_content.sections.protocol_results.mixed_suites import describe_other_suite
+from bench.report_content.sections.protocol_results.table import MEASURED, ProtocolRow, ProtocolTable
 from bench.report_content.sections.protocol_results.values import expand_column
 from bench.report_content.sections.protocol_results.video_counts import describe_missing_videos
 from bench.report_content.sections.protocol_results.warnings import list_protocol_warnings

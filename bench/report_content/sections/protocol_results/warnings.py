@@ -7,7 +7,7 @@ from bench._system.console import join_words
 from bench.analysis.records.imported_lengths import COVERS_WHOLE_VIDEOS
 from bench.inputs.result_files.import_warnings import describe_sums
 from bench.report_content.sections.lengths import merge_notes
-from bench.report_content.sections.protocol_results.build import ProtocolTable
+from bench.report_content.sections.protocol_results.table import ProtocolTable
 from bench.report_content.sections.report import Report
 from bench.report_content.sentences.caveats import (
     warn_about_scores,

@@ -9,7 +9,8 @@ import pytest
 from baselines.adapters.program.process_group import ProgramError
 from bench.errors import sanitize
 from bench.failures.causes import find_cause
-from generators.supervision.first_error import MAX_EVIDENCE_LENGTH, ErrorFinder, remove_hints
+from generators.supervision.first_error import ErrorFinder
+from generators.supervision.hints import MAX_EVIDENCE_LENGTH, remove_hints
 
 OUT_OF_MEMORY = "torch.OutOfMemoryError: CUDA out of memory. Tried to allocate 2.00 GiB."
 

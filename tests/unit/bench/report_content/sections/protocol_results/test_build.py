@@ -24,7 +24,7 @@ from bench.inputs import known_lists
 from bench.inputs.result_files.reader import load_result_file
 from bench.inputs.result_files.saved_imports import save_results
 from bench.report_content.sections.build import build_full_report
-from bench.report_content.sections.protocol_results.build import ProtocolTable
+from bench.report_content.sections.protocol_results.table import ProtocolTable
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.tables.protocol_table import build_paper_protocol_table, build_protocol_table
