@@ -21,8 +21,6 @@ Example:
     [(4, 100), (4, 50), (2, 25)]
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Every chunk is generated from the prompt alone. Comparing a method with this baseline shows the effect of its memory.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import chain

@@ -8,8 +8,6 @@ Source: Picsart-AI-Research/StreamingT2V, t2v_enhanced/inference_utils.py (`resi
 model_func.py (the final crop).
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from generators.api import Frames

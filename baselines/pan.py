@@ -4,8 +4,6 @@ The frame is mirrored at its edges. This baseline shows which motion and consist
 video model.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass

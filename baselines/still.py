@@ -3,8 +3,6 @@
 Its warp error is nearly zero by construction, which shows that warp error alone cannot rank long videos.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -8,8 +8,6 @@ Source: Stability-AI/generative-models, scripts/sampling/simple_video_sample.py 
 configs/svd_xt.yaml (guidance 1.5 to 3 over the frames); diffusers' `StableVideoDiffusionPipeline`.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Train the toy model of one baseline and export its weights: `python -m baselines.train NAME`."""
 
-from __future__ import annotations
-
 import baselines
 from generators.mini.train import find_tasks, train_from_command_line
 

@@ -3,8 +3,6 @@
 Only toy prompts and square frames are supported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -11,8 +11,6 @@ Example:
     plugin.py raised ValueError: invalid literal for int() with base 10: 'x'
 """
 
-from __future__ import annotations
-
 import errno
 import re
 import signal

@@ -4,8 +4,6 @@ pip cannot leave out some of a package's dependencies. The light installation th
 `pip install --no-deps`, and this module needs only the standard library.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """MkDocs hooks: add the generated pages, rank search results, and adapt links that are written for a git host."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from pathlib import Path

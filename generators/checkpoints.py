@@ -10,8 +10,6 @@ Example:
     {'to_k': tensor([0., 0.]), 'to_v': tensor([0., 0.])}
 """
 
-from __future__ import annotations
-
 import pickle
 import re
 import zipfile

@@ -10,8 +10,6 @@ Example:
     [0, 1, 1, 0]
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import deepcopy
 from dataclasses import dataclass

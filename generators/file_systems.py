@@ -4,8 +4,6 @@ There is no standard error for a missing feature: rclone gives EIO, exFAT EPERM,
 This module therefore lists the real faults. Any other error means that the feature is missing.
 """
 
-from __future__ import annotations
-
 import errno
 import secrets
 from collections.abc import Collection, Iterator

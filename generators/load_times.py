@@ -8,8 +8,6 @@ Example:
     [True]
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator

@@ -11,8 +11,6 @@ Example:
     ['encoder.norm.weight']
 """
 
-from __future__ import annotations
-
 import logging
 import re
 import sys

@@ -5,8 +5,6 @@ Example:
     0.42
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from inspect import getattr_static

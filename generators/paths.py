@@ -9,8 +9,6 @@ Example:
     (False, True)
 """
 
-from __future__ import annotations
-
 import errno
 import stat
 from fnmatch import fnmatch

@@ -7,8 +7,6 @@ never imports or calls anything that the file names. It builds tensors itself, a
 Source: torch/serialization.py (layout of the archive) and torch/_utils.py (arguments of the `_rebuild` functions).
 """
 
-from __future__ import annotations
-
 import io
 import mmap
 import pickle

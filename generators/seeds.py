@@ -5,8 +5,6 @@ Example:
     True
 """
 
-from __future__ import annotations
-
 import hashlib
 
 LARGEST_SEED = 2**64 - 1

@@ -5,8 +5,6 @@ samples its data from generators seeded by the task name and the index of the pa
 exactly as an uninterrupted one would.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import math

@@ -1,7 +1,5 @@
 """Copy tensors to the device of a model."""
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 

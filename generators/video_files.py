@@ -3,8 +3,6 @@
 `metrics.decoding` cannot seek, and this package may not import it. A test keeps the frames of `VideoFile` equal to its.
 """
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections import Counter

@@ -25,8 +25,6 @@ scores by as much as half:
     [(4, 128, 128, 3)]
 """
 
-from __future__ import annotations
-
 import os
 import warnings
 from collections.abc import Iterator, Sequence

@@ -32,8 +32,6 @@ Example:
     100.0
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Validation and chunking of a video that is passed in memory."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -3,8 +3,6 @@
 The measured values only say that such a video stays as it began. Every table and `metrics.score_frames` replace them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

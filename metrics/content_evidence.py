@@ -3,8 +3,6 @@
 All limits are in gray levels or pixels of a thumbnail, so they do not depend on the video's resolution.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum

@@ -13,8 +13,6 @@ Example:
     [((16, 8, 12, 3), 'uint8'), ((4, 8, 12, 3), 'uint8')]
 """
 
-from __future__ import annotations
-
 import math
 import os
 import warnings

@@ -1,7 +1,5 @@
 """The exceptions of the metrics package. Any other exception indicates a bug."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

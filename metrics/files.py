@@ -1,7 +1,5 @@
 """Scoring of a video file. The file is decoded once for all metrics, and features can be cached."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

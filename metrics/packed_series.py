@@ -8,8 +8,6 @@ Example:
     array([0.5 ,  nan, 0.25])
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from collections.abc import Iterator, Mapping, Sequence

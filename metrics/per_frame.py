@@ -16,8 +16,6 @@ Example:
     (30.0, {'value': [10.0, 20.0, 60.0]}, 15.0)
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Scoring of a video with several metrics in one pass. Features that metrics share are computed once."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -8,8 +8,6 @@ A test whose data is missing is skipped. With `CI=true`, missing golden data fai
 be in the repository or if an external folder of golden data exists.
 """
 
-from __future__ import annotations
-
 import gc
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Keep the proportions of the picture if a program or a pipeline returns another resolution than it was asked for."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

@@ -6,8 +6,6 @@ SparseCtrl's encoder, whose input mixes conditioning frames with empty ones.
 Source: guoyww/AnimateDiff e92bd56, animatediff/models/motion_module.py:139-144.
 """
 
-from __future__ import annotations
-
 from diffusers.models.unets.unet_motion_model import AnimateDiffTransformer3D
 from torch import Tensor, nn
 

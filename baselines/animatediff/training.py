@@ -3,8 +3,6 @@
 SparseCtrl and FreeNoise's AnimateDiff variant both use the exported adapter.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -4,8 +4,6 @@ The image's latents are concatenated to the noisy latents of every frame. In add
 gets a second attention, with separate keys and values, over the current frame's 16 image tokens (see `resampler.py`).
 """
 
-from __future__ import annotations
-
 import torch
 from diffusers.configuration_utils import register_to_config
 from diffusers.models.attention_processor import Attention

@@ -4,8 +4,6 @@ It is a Perceiver resampler: learned queries attend to the image tokens over sev
 same architecture for IP-Adapter. This module adds DynamiCrafter's configuration and checkpoint keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import torch

@@ -4,8 +4,6 @@ The first frame's latents are concatenated to the noisy latents of every frame. 
 clip, enter cross-attention through separate keys and values.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -5,8 +5,6 @@
 3. Before each step, the known frames are put back at that step's noise level, so the new frames attend to them.
 """
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 

@@ -4,8 +4,6 @@ The first window's noise is repeated in shuffled order for all later frames, whi
 temporal attention layer is limited to windows of the training length, and overlapping windows are blended.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import torch

@@ -3,8 +3,6 @@
 FreeNoise itself needs no training. It only changes the noise and the attention of a model trained on 16-frame clips.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import torch

@@ -4,8 +4,6 @@ diffusers' `I2VGenXLUNet` adds the encoded image latents to its input once. VGen
 weights were trained that way.
 """
 
-from __future__ import annotations
-
 from diffusers import I2VGenXLUNet
 from torch.utils.hooks import RemovableHandle
 

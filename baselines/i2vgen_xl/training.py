@@ -6,8 +6,6 @@ image embedding. The frame rate is added to the timestep embedding. The encoded 
 pretrained model.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Reading and writing of model folders in the format of Open-Sora and OpenSoraPlan: `config.json` and a checkpoint."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from pathlib import Path

@@ -4,8 +4,6 @@ diffusers' DDIM supports neither the dynamic rescale of DynamiCrafter and VideoC
 DDIM is implemented here. diffusers' DDPM accepts arbitrary timesteps and is used as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Literal

@@ -4,8 +4,6 @@ Each checkpoint is a single pickle file with its own parameter names. On first u
 safetensors (see `generators.weights.checkpoint_conversion`). Later runs load those files like toy weights.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import torch

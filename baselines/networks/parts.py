@@ -1,7 +1,5 @@
 """A container that gives models without a diffusers pipeline the same device placement and CPU offloading."""
 
-from __future__ import annotations
-
 from diffusers import DiffusionPipeline
 from torch import nn
 

@@ -4,8 +4,6 @@ Source: Open-Sora v1.2, opensora/models/text_encoder/t5.py, and Open-Sora-Plan 8
 opensora/sample/pipeline_inpaint_sp.py. Like diffusers, both took it from DeepFloyd IF through PixArt-alpha.
 """
 
-from __future__ import annotations
-
 import re
 import warnings
 

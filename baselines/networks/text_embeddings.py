@@ -3,8 +3,6 @@
 T5-XXL and mT5-XXL are larger than the video models, and run only once per prompt.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Sequence
 from pathlib import Path

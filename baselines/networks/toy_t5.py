@@ -3,8 +3,6 @@
 Every word of the toy grammar is one token. Other text is split into characters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import cached_property
 from pathlib import Path

@@ -4,8 +4,6 @@ The model is diffusers' `UNet3DConditionModel` plus a small MLP that embeds the 
 the timestep embedding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import ClassVar
 

@@ -4,8 +4,6 @@ Source: Open-Sora branch opensora/v1.2, scripts/inference.py and opensora/utils/
 written into the first latents, with mask 0).
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -8,8 +8,6 @@ Source: Open-Sora branch opensora/v1.2, opensora/schedulers/rf/__init__.py and r
 `opensora12_rflow_loop`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

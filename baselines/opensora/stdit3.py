@@ -7,8 +7,6 @@ Source of every formula: Open-Sora branch opensora/v1.2, opensora/models/stdit/s
 outputs are tested against the golden data `opensora12_stdit3`.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ appearance from still images. It then learns motion from 51-frame chunks, most o
 as at inference. The text encoder is trained jointly with it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -7,8 +7,6 @@ Source: Open-Sora branch opensora/v1.2, opensora/models/vae/vae_temporal.py and 
 `opensora12_vae_temporal`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

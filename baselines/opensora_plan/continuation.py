@@ -3,8 +3,6 @@
 Source: Open-Sora-Plan eb1311b, opensora/sample/sample_inpaint.py and pipeline_inpaint.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

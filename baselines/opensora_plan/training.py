@@ -6,8 +6,6 @@ first learns appearance from still images. It then learns motion from 49-frame c
 their first frame. The text encoder is trained jointly with it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from functools import partial

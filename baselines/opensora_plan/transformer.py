@@ -8,8 +8,6 @@ Source: Open-Sora-Plan eb1311b, opensora/models/diffusion/opensora/modeling_inpa
 opensora/sample/pipeline_inpaint.py; golden data `opensoraplan12_inpaint`.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Mapping, Sequence
 from typing import Any, Self

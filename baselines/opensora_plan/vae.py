@@ -12,8 +12,6 @@ resnet_block.py, attention.py, updownsample.py) and opensora/sample/sample_inpai
 `opensoraplan12_causal_vae`.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace

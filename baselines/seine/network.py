@@ -6,8 +6,6 @@ the transformers computes its statistics over the whole clip. The rest is diffus
 processes all frames as one batch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

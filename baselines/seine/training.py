@@ -1,7 +1,5 @@
 """Training of the toy SEINE, which is initialized from the toy text-to-image model."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

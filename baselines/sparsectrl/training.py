@@ -3,8 +3,6 @@
 It needs the motion adapter that the `animatediff` task exports.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -14,8 +14,6 @@ As in OpenSora, masked rectified flow keeps the conditioning latents fixed. If t
 segment, the whole window is decoded and the conditioning frames are dropped, so that the seam is inside a segment.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field

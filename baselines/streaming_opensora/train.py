@@ -4,8 +4,6 @@ The toy OpenSora models are read from `--weights`, and the result is exported to
 windows are stored in `--cache`.
 """
 
-from __future__ import annotations
-
 from baselines.streaming_opensora.network import MemoryConfig
 from baselines.streaming_opensora.training import StreamingOpenSoraTask
 from generators.mini.train import build_parser, train_with_options

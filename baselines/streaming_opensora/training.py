@@ -5,8 +5,6 @@ temporal autoencoder one extra time and adds noise of random strength, while the
 learns to continue imperfect frames without accumulating their errors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass, replace
 from functools import partial

@@ -9,8 +9,6 @@ Example:
     caf\udce9\x1b.mp4
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import sys

@@ -4,8 +4,6 @@ A CUDA context takes hundreds of megabytes, and blocks a GPU that is in exclusiv
 none, and leave the GPUs to the workers.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

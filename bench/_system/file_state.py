@@ -3,8 +3,6 @@
 A file is unchanged if its `FileState` equals an earlier state, which must have been settled when it was read.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import time

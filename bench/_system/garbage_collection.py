@@ -1,7 +1,5 @@
 """Spend less time on freeing memory: collect garbage less often, and reuse freed blocks."""
 
-from __future__ import annotations
-
 import atexit
 import ctypes
 import gc

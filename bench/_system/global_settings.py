@@ -10,8 +10,6 @@ Example:
     ({"torch's default dtype": torch.float64}, torch.float32)
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Group and search Python's built-in containers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import takewhile
 

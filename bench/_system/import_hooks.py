@@ -1,7 +1,5 @@
 """Run a function when a library is imported, without importing it now."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

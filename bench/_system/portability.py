@@ -8,8 +8,6 @@ Example:
     ('fox.mp4', 'fox.mp4')
 """
 
-from __future__ import annotations
-
 import errno
 import glob
 import os

@@ -1,7 +1,5 @@
 """Report how a process ended, and keep Ctrl-C from processes that are starting."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -6,8 +6,6 @@ machine is available.
 Source: Linux, Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/memory.rst; getrlimit(2).
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress
@@ -37,7 +35,7 @@ class Limit(NamedTuple):
 
 def count_visible_cores() -> int:
     """Return the number of cores by which libraries size their thread pools. OpenBLAS ignores a container's quota."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return os.process_cpu_count() or 1
 
 
 def count_usable_cores(root: Path = Path("/")) -> int:

@@ -1,7 +1,5 @@
 """Let several threads call the Python API, although a call changes the state of the whole process."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterator

@@ -5,8 +5,6 @@ Example:
     ('Ours (… steps=1000)', 'Ours (… steps=10000)')
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Sequence
 from difflib import SequenceMatcher

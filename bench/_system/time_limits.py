@@ -1,7 +1,5 @@
 """Enforce `run.timeout` on a future, or on a block in this process. The time of a suspension does not count."""
 
-from __future__ import annotations
-
 import math
 import signal
 import threading

@@ -1,7 +1,5 @@
 """Recognize URLs among paths. Only a results folder may be a URL, and no URL may become a local folder `s3:`."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

@@ -9,8 +9,6 @@ Example:
     clip seams`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -10,8 +10,6 @@ Example:
     >>> loaded.tabulate(loaded.common.sources).summary  # doctest: +SKIP
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

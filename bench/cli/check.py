@@ -1,7 +1,5 @@
 """The `check` command: test a plugin file or a profile against the plugin interface."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

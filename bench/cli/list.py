@@ -1,7 +1,5 @@
 """The `list` command: show the available methods, metrics, prompt sets and profiles."""
 
-from __future__ import annotations
-
 import click
 import msgspec
 

@@ -11,8 +11,6 @@ Example:
     'Still'
 """
 
-from __future__ import annotations
-
 import dataclasses
 import difflib
 import hashlib

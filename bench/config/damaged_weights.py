@@ -3,8 +3,6 @@
 `doctor` and the plan report them. A run still tries a method with a damaged file, because it may not read that file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from pathlib import Path, PurePosixPath
 

@@ -4,8 +4,6 @@ The presence of the weights is deliberately not enough. They may be in the hub c
 not change anybody's scores.
 """
 
-from __future__ import annotations
-
 import os
 from importlib.util import find_spec
 from pathlib import Path

@@ -4,8 +4,6 @@ Only files that use our `@method` decorator are imported, so a training script i
 start with an underscore or a dot are ignored.
 """
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import importlib

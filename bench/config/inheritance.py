@@ -9,8 +9,6 @@ Example:
     {'dtype': 'bfloat16'}
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator, Mapping
 from typing import Any

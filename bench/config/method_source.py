@@ -1,7 +1,5 @@
 """Describe where a method's class comes from, so that another process can import it without any other plugin."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Parse the text after the equals sign of a `--set` option, while the type of its setting is not yet known."""
 
-from __future__ import annotations
-
 import ast
 import json
 import re

@@ -1,7 +1,5 @@
 """A method or metric in the catalog: its class, its description, and its section of a profile."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

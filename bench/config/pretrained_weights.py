@@ -4,8 +4,6 @@ Some metrics select weights by name, and their libraries then search their own c
 names are replaced with file paths. Image-text metrics also accept any compatible model from the Hugging Face Hub.
 """
 
-from __future__ import annotations
-
 from pathlib import Path, PurePosixPath
 from typing import Any
 

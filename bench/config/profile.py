@@ -9,8 +9,6 @@ Example:
     (32, 9)
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import re

@@ -1,7 +1,5 @@
 """The sections of a profile that configure a method, a metric or the first chunk, and how their layers are merged."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

@@ -7,8 +7,6 @@ Example:
     True
 """
 
-from __future__ import annotations
-
 import hashlib
 import unicodedata
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """Collect package versions, machine details and the commit for run.json, without importing the packages."""
 
-from __future__ import annotations
-
 import json
 import platform
 import subprocess

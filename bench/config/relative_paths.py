@@ -8,8 +8,6 @@ command's folder is the only one that has it.
 # ruff: noqa: PTH110, PTH111, PTH112, PTH113, PTH117, PTH118, PTH121, PTH122
 # Unlike pathlib, os.path accepts any text, such as a long prompt.
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Mapping

@@ -13,8 +13,6 @@ Example:
     {'chunk': 4, 'device': 'cuda'}
 """
 
-from __future__ import annotations
-
 import dataclasses
 import difflib
 import hashlib

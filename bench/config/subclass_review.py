@@ -1,7 +1,5 @@
 """Tell the author of a subclass which settings and methods lack the effect that its code suggests."""
 
-from __future__ import annotations
-
 import dataclasses
 import inspect
 from collections.abc import Iterator

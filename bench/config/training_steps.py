@@ -1,7 +1,5 @@
 """The model names under which `bench.Monitor` stores the videos of a training step."""
 
-from __future__ import annotations
-
 import re
 
 

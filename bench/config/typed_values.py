@@ -21,8 +21,6 @@ Example:
     {'revision': '1234567', 'arguments': {'tiled': False}}
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Iterator, Mapping, Sequence

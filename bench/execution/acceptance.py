@@ -1,7 +1,5 @@
 """Carry out `--accept-changes`: note the changes in run.json, and give the stored results the current fingerprints."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Check plugins against `generators.api` and `metrics.api` by running them on tiny videos, as a real run would."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ If standard error is a terminal, the child writes to a pseudo-terminal of the sa
 then look as they would without the log. Its standard input is not touched, so debuggers keep working.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress

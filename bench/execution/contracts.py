@@ -3,8 +3,6 @@
 Frames are converted to uint8 arrays, and must have the requested resolution and number.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterable, Iterator
 
 import numpy as np

@@ -16,8 +16,6 @@ Example:
     ['cold', 'generation_seconds']
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -1,7 +1,5 @@
 """Score an external video in place. An unreadable file fails only its own record."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace

@@ -8,8 +8,6 @@ A mark may also belong to a command that is still running. Only a lock shows tha
 owner. Shards share their first chunks, and therefore ignore each other's marks of these.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 A user's method has a process of its own; see `bench.execution.placement`. Metrics share their worker's process.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -8,8 +8,6 @@ video, followed by a `Reply`. The worker stores these and its output, so it may 
 exits after a failure, because a loader that has stopped halfway cannot run again: it may have patched a library.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import gc
 import os

@@ -1,7 +1,5 @@
 """Generate videos with a method that stays loaded in this process, and describe its failures."""
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections.abc import Callable, Iterator, Mapping

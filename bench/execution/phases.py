@@ -1,7 +1,5 @@
 """Run the scheduled tasks in phases: the first chunks that some videos need, and then these videos."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace

@@ -20,8 +20,6 @@ method, and no other plugin file or module in `baselines/` defines one. A method
 values. For any other method, a warning names the libraries that it shares with the script.
 """
 
-from __future__ import annotations
-
 from bench.config.catalog import FIRST_CHUNK, Catalog
 from bench.config.importing.scopes import get_scope, list_plugin_folders
 from bench.identity.lost_values import Plugins, warn_about_lost_values

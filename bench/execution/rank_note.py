@@ -1,7 +1,5 @@
 """Say which rank and GPUs a user's models see under torchrun or accelerate. Their code may expect other values."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ Each such command has an ID, which it writes into the records of its videos. The
 shards have tried all their videos. Until then, `--redo all` skips the videos that have the ID of one of these shards.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections import defaultdict

@@ -4,8 +4,6 @@ Pairs are compared in threads of this process. On a Ray cluster they go to the w
 no GPU. Each pair is stored as soon as it is finished.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence

@@ -4,8 +4,6 @@ Both videos are read from the store. Each score records which reference video it
 computed again when that video changes. `bench.inputs.reference_matching` decides which videos are pairs.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Generator, Iterable, Mapping
 from concurrent.futures import CancelledError

@@ -6,8 +6,6 @@ After an out-of-memory error, the method uses the next stronger `offload` option
 changes the frames at most by rounding, and the records mention it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Literal

@@ -5,8 +5,6 @@ Example:
     '1 video ok, 1 failed'
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

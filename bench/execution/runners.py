@@ -1,7 +1,5 @@
 """Keep the methods of one worker: start each where it belongs, and unload it when another needs the memory."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Callable

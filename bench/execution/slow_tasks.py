@@ -1,7 +1,5 @@
 """Name the videos in progress, and warn about those that are overdue."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

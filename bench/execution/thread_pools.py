@@ -7,8 +7,6 @@ A library reads its variable once, so the variable is set only at that moment. A
 starts never see it. A variable that the user has set takes precedence. torch follows `run.threads` instead.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

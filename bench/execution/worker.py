@@ -5,8 +5,6 @@ memory does not grow with the length of the video, and a finished video survives
 method's errors are stored in the video's record.
 """
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Collection, Iterable, Sequence

@@ -11,8 +11,6 @@ Example:
     'out of memory'
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -27,8 +27,6 @@ Example:
     ('machine', 'same command')
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Sequence

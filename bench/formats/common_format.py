@@ -7,8 +7,6 @@ Example:
     '--rate 8'
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Sequence

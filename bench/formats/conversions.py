@@ -8,8 +8,6 @@ Example:
     '--set video.fps=24'
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ Example:
     {'mawe': Margin(size=5.0, relative=True), 'clip': Margin(size=0.5, relative=False)}
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

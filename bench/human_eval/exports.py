@@ -25,8 +25,6 @@ Example:
     (2, 4)
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence, Set

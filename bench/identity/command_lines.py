@@ -5,8 +5,6 @@ Example:
     ['repo/python', 'repo/run.py', 'repo/last.pt']
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -9,8 +9,6 @@ Example:
     ['sampler.py']
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

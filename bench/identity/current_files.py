@@ -1,7 +1,5 @@
 """Compare the fingerprints of stored results with the files of a method or metric as they are now."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path, PurePosixPath
 from typing import Any

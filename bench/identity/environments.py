@@ -2,8 +2,6 @@
 
 # ruff: noqa: PTH110, PTH113 - unlike pathlib, os.path accepts any text, such as a long prompt
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

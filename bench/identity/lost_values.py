@@ -1,7 +1,5 @@
 """Warn about values that cannot reach a method or a metric, because it runs in another process."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from bench._system.console import escape_text, join_words, log_message, pluralize

@@ -1,7 +1,5 @@
 """Describe the rows and columns of a table that mix several versions of a checkpoint or a module."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 

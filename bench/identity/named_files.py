@@ -5,8 +5,6 @@ If such a file is a configuration or a script, the files that it names or import
 
 # ruff: noqa: PTH111, PTH112, PTH113, PTH117, PTH120, PTH202 - unlike pathlib, os.path accepts any text, such as a long prompt
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Collect the files that identify a method or metric with given settings, and record their fingerprints."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import sys

@@ -1,7 +1,5 @@
 """Find the installed libraries that a plugin has in common with the calling program, which may have configured them."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Find the variables through which a method passes values to a metric. The source code is read, but not run."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path

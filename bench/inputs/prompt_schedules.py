@@ -6,8 +6,6 @@ Example:
     (TextChange(at=32, text='sun'),)
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence

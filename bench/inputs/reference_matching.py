@@ -19,8 +19,6 @@ Example:
     {'fast/a': 'base/a', 'fast/c': 'base/c'}
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass

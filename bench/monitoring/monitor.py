@@ -7,8 +7,6 @@ Example:
     {'scuts': 0.0, 'stillness': 4.2}
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -6,8 +6,6 @@ a JSON line with its dtype and shape, followed by its bytes. The `Reply` is writ
 to standard output.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field

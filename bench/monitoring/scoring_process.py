@@ -1,7 +1,5 @@
 """The scoring process of `Monitor`: stores the videos that it receives, and scores their step."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """Identify the training process that logs a video, and detect whether an earlier one has ended."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

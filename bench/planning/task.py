@@ -3,8 +3,6 @@
 A cell is one combination of model, prompt and seed, and therefore one video. See `bench.store.cell`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace

@@ -11,8 +11,6 @@ Example:
     4
 """
 
-from __future__ import annotations
-
 import secrets
 import shutil
 import tempfile

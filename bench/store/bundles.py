@@ -1,7 +1,5 @@
 """Unpack bundles: ZIP files that contain the report and the records of a run."""
 
-from __future__ import annotations
-
 import errno
 import json
 import lzma

@@ -1,7 +1,5 @@
 """The entries of a run's grid. Each cell is one generated or external video."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal

@@ -17,8 +17,6 @@ If two commands finish the same video at the same moment, the video can differ f
 that if the file sizes differ. Otherwise only `verify` and later metrics notice it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass

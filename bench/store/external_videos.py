@@ -1,7 +1,5 @@
 """Hash external videos, and check that their files have not changed since they were scored."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import stat

@@ -10,8 +10,6 @@ Example:
     [16, 8]
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 from collections.abc import Collection, Iterator

@@ -1,7 +1,5 @@
 """File locks between processes."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

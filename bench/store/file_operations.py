@@ -1,7 +1,5 @@
 """File operations for the store: atomic writes, complete reads, and the removal of abandoned temporary files."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import os

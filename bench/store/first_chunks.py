@@ -11,8 +11,6 @@ The first pending file stays until the chunk is complete, so all writers in step
 file is never unpacked. Any writer can finish for one that was killed, and a corrupt chunk is replaced in the same way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial

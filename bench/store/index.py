@@ -4,8 +4,6 @@ The index file is safe to delete. An entry is valid only while its file's size, 
 modified, removed or corrupted file is read again.
 """
 
-from __future__ import annotations
-
 import hashlib
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -6,8 +6,6 @@ Example:
     {'mean': None}
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math

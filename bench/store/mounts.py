@@ -3,8 +3,6 @@
 Muxers and zip writers seek back to complete their headers. An rclone mount without a write cache refuses that.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -5,8 +5,6 @@ A text file's line endings do not count, because git converts them.
 Any other file, folder or link is renamed first, for example from `table1.tex` to `table1.saved-1.tex`.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 As in version control, the *base* is the record that was stored when the writer began its work.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from bench.store.records import Record

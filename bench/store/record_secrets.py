@@ -1,7 +1,5 @@
 """Remove secrets from a record: when it is stored, and again when a report reads it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -10,8 +10,6 @@ Example:
     True
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

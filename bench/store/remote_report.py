@@ -1,7 +1,5 @@
 """Download and upload the report of a run in object storage. A report is written to a local copy of its folder."""
 
-from __future__ import annotations
-
 import re
 
 from bench._system.console import log_message

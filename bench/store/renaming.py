@@ -3,8 +3,6 @@
 No record is deleted. A model whose videos have moved is hidden only while its successor has all of these videos.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

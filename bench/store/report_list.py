@@ -5,8 +5,6 @@ before it puts each file in place, so that its files are known even if it is kil
 else, so a listed name counts only if a report could have written it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass

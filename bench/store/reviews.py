@@ -4,8 +4,6 @@ A folder has one file per reviewer, in the format of an export. It keeps the rev
 the order of imports does not matter, and a repeated import changes nothing.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

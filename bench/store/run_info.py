@@ -1,7 +1,5 @@
 """Read, write and merge run.json, which lists the videos of a results folder and describes the latest command."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace

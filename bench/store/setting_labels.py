@@ -5,8 +5,6 @@ Example:
     [{'file': 'file=a/last.pt'}, {'file': 'file=b/last.pt'}]
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations

@@ -1,7 +1,5 @@
 """Classify the errors of object storage. s3fs reports most of them as a plain OSError, so their S3 code decides."""
 
-from __future__ import annotations
-
 from http import HTTPStatus
 
 PERMANENT_CODES = frozenset(

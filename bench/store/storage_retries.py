@@ -1,7 +1,5 @@
 """Retry failed storage requests. Most errors of network storage and busy machines are brief."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from functools import wraps

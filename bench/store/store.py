@@ -6,8 +6,6 @@ Every file is written atomically, and a record is written after its video. A kil
 file under a final name. Several processes may write to the same run; see `bench.store.coordination`.
 """
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Callable, Container, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager, suppress

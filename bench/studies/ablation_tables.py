@@ -10,8 +10,6 @@ Example:
     | `ours` | 4 | 2 ± 0.75 |
 """
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 

@@ -12,8 +12,6 @@ Example:
     python -m bench.studies.ablations transformer results/published/mini-50.zip --stored
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

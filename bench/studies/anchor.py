@@ -4,8 +4,6 @@ Each trial continues a rendered first chunk of a random scene with one object. T
 benchmark judges the color in the last window. No generator is conditioned on that model.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 

@@ -8,8 +8,6 @@ Example:
     {'colour': True, 'shape': True}
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from functools import cache

@@ -9,8 +9,6 @@ Example:
     python -m bench.studies.blending results/blending --draw    # draw the figures, from shorter videos
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ repeats chroma samples, whereas our exact conversion interpolates them. This stu
     python -m bench.studies.color_conversion VIDEO [VIDEO ...]
 """
 
-from __future__ import annotations
-
 import argparse
 from itertools import pairwise
 from pathlib import Path

@@ -5,8 +5,6 @@ Example:
     python -m bench.studies.endurance precision
 """
 
-from __future__ import annotations
-
 import argparse
 from tempfile import TemporaryDirectory
 

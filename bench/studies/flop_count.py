@@ -8,8 +8,6 @@ Example:
     python -m bench.studies.flop_count
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 import numpy as np

@@ -6,8 +6,6 @@ Example:
     python -m bench.studies.mini_figures --out docs/studies/toy-benchmark
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -12,8 +12,6 @@ Example:
     ('bouncing up and down', 'stays')
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

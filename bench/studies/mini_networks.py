@@ -6,8 +6,6 @@ Example:
     python -m bench.studies.mini_networks --only pairs
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple

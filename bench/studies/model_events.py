@@ -5,8 +5,6 @@ python -m bench.studies.model_events periods RESULTS
 python -m bench.studies.model_events smallest VIDEO...
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ Example:
     $ python -m bench.studies.overhead --second-worker seine,svd
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import time

@@ -7,8 +7,6 @@ Example:
     python -m bench.studies.paper_curves results/toy --out stability.pdf
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 from typing import NamedTuple

@@ -7,8 +7,6 @@ Example:
     python -m bench.studies.publish results/RUN FILE.zip
 """
 
-from __future__ import annotations
-
 import argparse
 import zipfile
 from collections.abc import Collection

@@ -6,8 +6,6 @@ Example:
     python -m bench.studies.raft_training raft
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

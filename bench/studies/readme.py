@@ -14,8 +14,6 @@ After a new run of the toy benchmark, update its bundle, the source of the READM
     python -m bench.studies.paper_curves results/mini-50 --out docs/studies/toy-benchmark/curves.png
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

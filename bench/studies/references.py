@@ -4,8 +4,6 @@ Run `python -m bench.studies.references`. Both are committed, so that they can b
 A test fails if they are out of date.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 from pathlib import Path

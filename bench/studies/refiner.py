@@ -8,8 +8,6 @@ Example:
     python -m bench.studies.refiner results/refiner    # about 5 minutes on one core
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from pathlib import Path

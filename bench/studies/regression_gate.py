@@ -19,8 +19,6 @@ Example:
         --out docs/guides/regression-gate.json
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 from collections import Counter

@@ -7,8 +7,6 @@ Example:
     $ python -m bench.studies.report_speed results/scores
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -12,8 +12,6 @@ Example:
     $ python -m bench.studies.scale --models 9 90
 """
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import tempfile

@@ -26,8 +26,6 @@ Example:
     $ python -m bench.studies.speed --videos videos/*/*.mp4 --flow-weights raft-sintel.pth --device cuda
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -27,8 +27,6 @@ pins PyAV 13.1, so its clips have 1,024 kbit/s. `--clips 2` and `--clips 1` give
 error of 0.62 points.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 from collections.abc import Sequence

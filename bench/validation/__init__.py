@@ -7,8 +7,6 @@ Example:
     $ python -m bench validate --quick --out /tmp/cards
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory

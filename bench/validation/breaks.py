@@ -4,8 +4,6 @@ Example:
     $ python -m bench.validation.breaks --clips FOLDER
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping, Sequence
 from functools import cache, partial

@@ -1,7 +1,5 @@
 """Rank correlation for the validation and the studies, without SciPy."""
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 from numpy.typing import ArrayLike

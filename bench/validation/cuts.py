@@ -5,8 +5,6 @@ Example:
     [{'kind': 'place', 'speed': 1.0, 'videos': 1, 'true': 2, 'found': 2, 'right': 2}]
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

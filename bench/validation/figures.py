@@ -1,7 +1,5 @@
 """Plot each metric's response to corruption severity. The same results give byte-identical files."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from pathlib import Path

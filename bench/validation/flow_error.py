@@ -6,8 +6,6 @@ Example:
     True
 """
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 import torch

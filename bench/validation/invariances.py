@@ -1,7 +1,5 @@
 """Check that scores barely change with resolution and lossy compression."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Mapping
 from pathlib import Path

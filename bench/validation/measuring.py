@@ -6,8 +6,6 @@ Example:
     [2]
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import operator
 from collections.abc import Callable, Iterator, Sequence

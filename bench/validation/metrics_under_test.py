@@ -7,8 +7,6 @@ Example:
     ['stillness']
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass

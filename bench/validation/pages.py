@@ -3,8 +3,6 @@
 This module builds the tables. The text is in `templates/` and `metrics/cards/`.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any, NamedTuple

@@ -9,8 +9,6 @@ Example:
     False
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 

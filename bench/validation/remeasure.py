@@ -1,7 +1,5 @@
 """Measure some metrics again, and keep the stored results of all others."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from pathlib import Path
 from typing import Any

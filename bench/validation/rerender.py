@@ -7,8 +7,6 @@ Example:
     $ python -m bench.validation.rerender docs/metric-cards mawe
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Collection
 from pathlib import Path

@@ -8,8 +8,6 @@ Example: three scenes, each clean and at three severities.
     'rewards'
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

@@ -9,8 +9,6 @@ Example:
     [0.0, 2, 4, 8, 16, 32]
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType

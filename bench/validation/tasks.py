@@ -1,7 +1,5 @@
 """List the independent tasks of each part of a validation, for `collect_rows`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection
 from functools import partial

@@ -1,7 +1,5 @@
 """Render DataFrames and the templates in `templates/` as Markdown."""
 
-from __future__ import annotations
-
 import re
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The sample sizes of a validation and its results."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ A folder contains `config.json` and one safetensors file. If the file needs the 
 model's fingerprint.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from abc import ABC, abstractmethod

@@ -4,8 +4,6 @@ accelerate's sequential offloading leaves placeholders without data in a network
 before each layer runs. A change to a placeholder is lost without an error.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from accelerate.hooks import AlignDevicesHook

@@ -1,7 +1,5 @@
 """Wrappers for the frozen models around a denoiser: CLIP's text encoder, CLIP's image encoder and the VAE."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

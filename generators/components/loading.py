@@ -4,8 +4,6 @@ A weights folder has one subfolder per component. Each loader takes several fold
 component, so a model can fall back on the components of its base model.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

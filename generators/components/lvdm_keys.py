@@ -10,8 +10,6 @@ Example:
     ['time_embedding.linear_1.weight', 'conv_out.bias']
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 

@@ -18,8 +18,6 @@ Example:
         --out results/second-stage
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import partial

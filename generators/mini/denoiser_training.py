@@ -4,8 +4,6 @@ Every toy U-Net is initialized from the same text-to-image model, just as the pr
 Stable Diffusion. They all use the text encoder that was trained with that model and then frozen.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

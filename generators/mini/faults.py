@@ -4,8 +4,6 @@ Each fault changes the time, object, color or sharpness of frames in a known way
 discontinuities are therefore known as well.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise

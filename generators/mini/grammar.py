@@ -4,8 +4,6 @@ Properties that a caption does not mention (sizes, phases, the background patter
 scene is rendered.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 

@@ -3,8 +3,6 @@
 The cache has two sets: whole clips for learning motion, and single frames from many more clips for learning appearance.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable, Mapping

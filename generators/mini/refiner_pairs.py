@@ -5,8 +5,6 @@ noise, and is then upscaled. Rendering uses all CPU cores, and the models run on
 cached as latents.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path

@@ -3,8 +3,6 @@
 A clip's index is its seed, so any clip can be rendered again, also at times before its first cached frame.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections import deque
@@ -87,7 +85,7 @@ def parallel_map_ranges[T](work: Callable[[Sequence[int]], T], count: int) -> li
 
 def parallel_map[S, T](work: Callable[[S], T], items: Iterable[S]) -> Iterator[T]:
     """Yield `work(item)` for each item in order, using one process per CPU core and a bounded queue."""
-    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    cores = os.process_cpu_count() or 1
     pending: deque[Future[T]] = deque()
     with ProcessPoolExecutor(cores, get_context("spawn")) as pool:  # forking is unsafe once CUDA is initialized
         for item in items:

@@ -5,8 +5,6 @@ that is an analytic function of time. Pixels are evaluated in texture coordinate
 independently and with sub-pixel accuracy, and the motion between two frames is known in closed form.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

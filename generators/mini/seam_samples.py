@@ -18,8 +18,6 @@ Example:
         --out results/fourth-stage --export generators/mini/weights/streaming_t2v
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from generators.mini.anchor_samples import AnchorSampler, Past, build_sampler

@@ -3,8 +3,6 @@
 Every word of the grammar is a single token. Other text falls back to characters, so any prompt can be tokenized.
 """
 
-from __future__ import annotations
-
 import json
 
 from tokenizers import Tokenizer, models, pre_tokenizers, trainers

@@ -8,8 +8,6 @@ rendered once, into `generators/mini/cache/`. Repeat a command to resume it. You
 batch size or seed. `python -m bench.studies.mini_figures` plots the losses and draws sample videos.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Mapping
 from dataclasses import replace

@@ -7,8 +7,6 @@ The model thus learns to continue imperfect frames without amplifying their erro
 Anchor frames are sampled from the 220 frames before the clip. Everything is computed once and cached.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial

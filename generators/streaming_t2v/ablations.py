@@ -3,8 +3,6 @@
 Each network is a `StreamingNetwork` with a replaced or modified CAM. See docs/studies/streaming-t2v.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar

@@ -10,8 +10,6 @@ Example:
     torch.Size([2, 4, 8])
 """
 
-from __future__ import annotations
-
 import torch
 from diffusers import UNet3DConditionModel
 from diffusers.models.attention_processor import Attention

@@ -6,8 +6,6 @@ shortened caption and the anchor, the layer must reproduce its original output f
 U-Net, so it is cheap. The warm-up is our addition, and the paper does not use it.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator
 from dataclasses import dataclass, field

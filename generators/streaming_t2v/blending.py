@@ -14,8 +14,6 @@ Example:
     [(0, 24), (16, 40)]
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Literal, Protocol

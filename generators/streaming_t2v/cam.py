@@ -12,8 +12,6 @@ Example:
     torch.Size([16, 8, 4, 4])
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import torch

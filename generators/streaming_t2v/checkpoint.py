@@ -9,8 +9,6 @@ Example:
     python -m generators.streaming_t2v.checkpoint non_ema_0035000.pth weights/refiner --refiner
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 from collections.abc import Mapping

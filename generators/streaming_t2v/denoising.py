@@ -5,8 +5,6 @@ from earlier in the clip. The network learns to denoise the window. At initializ
 model's, because the layers that inject the memories start at zero.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass

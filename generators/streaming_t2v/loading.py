@@ -5,8 +5,6 @@ method's folder lacks are loaded from the base model's folder, which has the sam
 official checkpoint is converted first (see `generators.weights.checkpoint_conversion`).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

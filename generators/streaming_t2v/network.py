@@ -15,8 +15,6 @@ Example:
     torch.Size([1, 4, 16, 8, 8])
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import ClassVar, Literal, get_args

@@ -4,8 +4,6 @@ It applies SDEdit with MS-Vid2Vid-XL: upscale the frames, add noise, and denoise
 streamed in and out, and their number does not change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 

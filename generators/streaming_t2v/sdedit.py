@@ -11,8 +11,6 @@ Example:
     31
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, replace

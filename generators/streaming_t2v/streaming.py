@@ -5,8 +5,6 @@ The last eight are new. The anchor frame from the first chunk conditions all win
 anchor are encoded once per video and the conditioning frames once per window. Only new frames are decoded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 

@@ -3,8 +3,6 @@
 Repeat the command to resume it. See docs/guides/train-streaming-t2v.md for examples.
 """
 
-from __future__ import annotations
-
 import argparse
 import copy
 import importlib

@@ -1,7 +1,5 @@
 """Training samples for the streaming network, cut from captioned clips."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Protocol

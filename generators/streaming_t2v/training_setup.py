@@ -1,7 +1,5 @@
 """The inputs of the training command, checked before any weights are loaded, and the command to evaluate its result."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import math

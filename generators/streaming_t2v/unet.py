@@ -12,8 +12,6 @@ Example:
     torch.Size([1, 4, 3, 8, 8])
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from diffusers import UNet3DConditionModel

@@ -8,8 +8,6 @@ Example:
     (False, True)
 """
 
-from __future__ import annotations
-
 import time
 
 POLL_SECONDS = 0.5

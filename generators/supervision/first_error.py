@@ -10,8 +10,6 @@ Example:
     ("MemoryError | Using tiles; then KeyError: 'vae'", "KeyError: 'vae'")
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict, deque
 from dataclasses import dataclass, field

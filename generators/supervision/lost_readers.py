@@ -1,7 +1,5 @@
 """Let a command finish its work after the reader of its output is gone, as with `| head` or a closed terminal."""
 
-from __future__ import annotations
-
 import errno
 import io
 import os

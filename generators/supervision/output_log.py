@@ -8,8 +8,6 @@ Example:
     'PermissionError: $API_KEY has expired'
 """
 
-from __future__ import annotations
-
 import os
 import select
 import threading

@@ -6,8 +6,6 @@ Example:
     '401 for $API_KEY while loading generator'
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

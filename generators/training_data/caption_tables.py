@@ -3,8 +3,6 @@
 `PATH_COLUMNS` and `CAPTION_COLUMNS` list the accepted column names. Text must be UTF-8, UTF-16 or UTF-32.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -11,8 +11,6 @@ The paths in a table select among the videos that were found in the folder. Only
 own folder has no videos, its paths may lead elsewhere. Links are followed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

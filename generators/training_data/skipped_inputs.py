@@ -1,7 +1,5 @@
 """Warn about the videos and rows that training does not use, with a few examples and a count."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from pathlib import Path

@@ -3,8 +3,6 @@
 `activations.toml` holds the figures, and says how they were measured.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 from importlib.resources import files as package_files

@@ -1,7 +1,5 @@
 """Download a ZIP archive and unpack some of its members, in constant memory."""
 
-from __future__ import annotations
-
 import shutil
 import urllib.request
 import zipfile

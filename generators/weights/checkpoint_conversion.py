@@ -15,8 +15,6 @@ Example:
     'longvideo-bench'
 """
 
-from __future__ import annotations
-
 import glob
 import hashlib
 import itertools

@@ -4,8 +4,6 @@ File patterns cannot tell, because one file satisfies `*/*.safetensors`. Partial
 download the components that its caller supplies. `generators.weights.integrity` checks the files' contents.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from fnmatch import fnmatch

@@ -1,7 +1,5 @@
 """The table of pretrained weights, read from `paper.toml` and `modern.toml` with type checking."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from fnmatch import fnmatch
 from functools import cache

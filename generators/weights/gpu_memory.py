@@ -5,8 +5,6 @@ Example:
     'about 33 GB of GPU memory, or 20 GB with offloading (simulated)'
 """
 
-from __future__ import annotations
-
 from importlib.resources import files as package_files
 
 import msgspec

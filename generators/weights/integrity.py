@@ -3,8 +3,6 @@
 A file of many GB is checked in milliseconds, and without PyTorch. Changed bytes inside a tensor are not detected.
 """
 
-from __future__ import annotations
-
 import json
 import pickle
 import zipfile

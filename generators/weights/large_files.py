@@ -4,8 +4,6 @@ The Hub's client downloads files above 50 GB only from the Hub's Xet storage, wh
 lack. Open-Sora-Plan's text encoder is such a file.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from http import HTTPStatus

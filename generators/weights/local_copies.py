@@ -5,8 +5,6 @@ because it may be the user's own, such as a fine-tuned checkpoint. A file is rea
 changed since its download, locally or on the Hub. Otherwise only its header is read.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import time

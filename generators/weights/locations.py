@@ -1,7 +1,5 @@
 """Resolve a weights location to a local path, or explain how to download the weights. Never uses the network."""
 
-from __future__ import annotations
-
 import glob
 import hashlib
 import importlib.resources

@@ -4,8 +4,6 @@ Both read `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. Only the Hub's client read
 proxies that are reached through SOCKS or TLS.
 """
 
-from __future__ import annotations
-
 import os
 import urllib.request
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Each writer fills its own draft and renames it. Renaming fails if the target has files, so the first writer wins.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import platform

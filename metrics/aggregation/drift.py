@@ -12,8 +12,6 @@ Example: a value that decreases by 1 per second, in a video of 20 seconds at 10 
     -10.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from math import inf, isfinite, isnan, log, nan

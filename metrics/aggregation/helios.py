@@ -7,8 +7,6 @@ Example:
     (6, 1)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 

@@ -9,8 +9,6 @@ Example: the frames 16 to 31 also get the pair of frames 15 and 16, which is oft
     ((15, 32), (0, 16))
 """
 
-from __future__ import annotations
-
 from metrics.api import Metric, Series
 from metrics.continuity.scuts import DETECTOR_WINDOW_WIDTH, SceneCuts
 

@@ -11,8 +11,6 @@ Example:
     Total(value=None, missing=('semantic',))
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ Example: the score of a window is the mean over its frames.
     50.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

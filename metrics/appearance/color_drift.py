@@ -11,8 +11,6 @@ Example: a red video that turns green, and one that stays red.
     100.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar

@@ -8,8 +8,6 @@ Example: the camera pans over stripes while the brightness rises by half a gray 
     [20.0, 20.0, 20.0]
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -10,8 +10,6 @@ Example: one feature oscillates, and the other increases from the fifth frame on
     [0.0, 0.0, 0.0, 0.0, 0.3, 0.7, 1.0, 1.4, 1.7, 2.1, 2.4, 2.8]
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -10,8 +10,6 @@ Example: the second half of a video is brighter by 20 % of the range, and clippi
     20.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar

@@ -7,8 +7,6 @@ Example: the third frame shows the first one again, darker.
     (0.0, [0.0, 1.0, 0.0])
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -8,8 +8,6 @@ Example: the distance to the first frame rises to 4 and then drops to 1.
     75.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import ClassVar

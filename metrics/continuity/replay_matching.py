@@ -22,8 +22,6 @@ Example: twenty random frames, played twice. The last frame matches the frame 20
     (20.0, 1.0)
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 

@@ -16,8 +16,6 @@ Example: twenty random frames, played three times.
     [(20, 20, False)]
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -17,8 +17,6 @@ Example: the detector reports a cut two frames late. The cut at frame 60 thus co
     1.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction

@@ -10,8 +10,6 @@ Example: a jump every 5 frames from frame 7 on.
     (7, 12, 17, 22, 27)
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from itertools import combinations
 from typing import NamedTuple

@@ -16,8 +16,6 @@ Example: a boundary at frame 4 with a contrast of 3, and an invisible boundary a
     1.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

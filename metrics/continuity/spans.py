@@ -7,8 +7,6 @@ Example: frame 0 alone has too little evidence. Frames 4, 5, 7 and 8 form one sp
     [Span(start=4, confirmed=7, stop=9, evidence=4.0)]
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -5,8 +5,6 @@ Example: a cut between frames 2 and 3. The probability peaks on the last frame o
     [3]
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

@@ -10,8 +10,6 @@ produces planar instead of packed RGB. Both give the same values, but only the p
 five times as fast. A single filter graph is reused for all frames, so its buffers are reused too.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

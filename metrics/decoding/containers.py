@@ -1,7 +1,5 @@
 """Decoding of container files, such as MP4 and Matroska, with FFmpeg through PyAV."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

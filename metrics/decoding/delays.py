@@ -11,8 +11,6 @@ Example:
     ((1, 1, 4, 1), 8.0)
 """
 
-from __future__ import annotations
-
 import math
 import os
 import struct

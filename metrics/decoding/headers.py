@@ -1,7 +1,5 @@
 """The resolution, frame rate and length of a video, read without decoding more than its first frame."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -13,8 +13,6 @@ Example:
     "'frame_01.png' and 'frame_1.png' have the same number"
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

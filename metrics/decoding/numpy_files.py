@@ -4,8 +4,6 @@ A file with several videos is addressed like a folder: `samples.npz/0` is the fi
 `samples.npz/name` is the array of that name.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import zipfile

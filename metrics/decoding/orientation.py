@@ -1,7 +1,5 @@
 """Rotation and mirroring of decoded frames by their display matrix, as a video player applies it."""
 
-from __future__ import annotations
-
 import math
 from pathlib import Path
 from typing import Any

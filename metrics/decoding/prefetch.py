@@ -1,7 +1,5 @@
 """Prefetching of frames in a background thread. Decoding releases the GIL, so it overlaps with scoring."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 

@@ -8,8 +8,6 @@ Example:
     [0, 2, 3, 5, 6, 8]
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection
 from types import MappingProxyType

@@ -1,7 +1,5 @@
 """The video reader. It reports a video's frame rate, resolution and defects, and yields its frames in chunks."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 from dataclasses import astuple, dataclass, field

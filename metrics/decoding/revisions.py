@@ -5,8 +5,6 @@ changes that affect only some videos. A record stores the revision that read its
 scored again.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Validation of video paths before a decoder opens them, and the record of defects found while decoding."""
 
-from __future__ import annotations
-
 import os
 import re
 import stat

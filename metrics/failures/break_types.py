@@ -1,7 +1,5 @@
 """Types shared by the detectors of breaks: visible defects in a video, such as a cut, a freeze or a drift."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final, Literal, NamedTuple
 

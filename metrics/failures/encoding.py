@@ -11,8 +11,6 @@ Example: 8 images per second, stored at 24 fps.
     [True, True, False, True, True, False]
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

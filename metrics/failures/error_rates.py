@@ -11,8 +11,6 @@ Example:
     True
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 

@@ -4,8 +4,6 @@ A jump is an abrupt change between adjacent frames. A reset is a sudden return t
 a single image that only pans, zooms or rotates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from metrics.continuity.replays import has_replay_series

@@ -11,8 +11,6 @@ in one of two cases:
 Scores that lack `local_change` are judged by their frozen pairs alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -9,8 +9,6 @@ this module classifies the steps that are jumps:
 - A cut is any other jump, unless a keyframe of the codec explains it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 import numpy as np

@@ -4,8 +4,6 @@
 - A moving still is a single image that only pans, zooms or rotates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from metrics.continuity.replays import find_replays, has_replay_series

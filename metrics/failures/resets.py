@@ -15,8 +15,6 @@ The code uses these terms, shown for a return that ends at frame 104 of a video 
                A drop of 0 means no return, and a drop of 1 means that the video is back at its opening.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

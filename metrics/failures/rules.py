@@ -10,8 +10,6 @@ Example: a video of 10 fps that freezes at frame 21.
     {'freeze': 21}
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial

@@ -5,8 +5,6 @@ Example: the largest of every three adjacent values.
     [5.0, 5.0, 3.0]
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 

@@ -17,8 +17,6 @@ Example: frame 3 differs from frame 2 by 49 gray levels, and all other adjacent 
     [3]
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 

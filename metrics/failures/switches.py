@@ -8,8 +8,6 @@ Example: the prompt requests a cut at frame 160. The cut at frame 163 is that cu
     {160: 163}
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from itertools import pairwise, product

@@ -6,8 +6,6 @@ Example: a video of 10 fps that freezes at frame 21.
     (2.1, 'freeze')
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from metrics.api import AssumedFps, MetricInfo, Part, Score

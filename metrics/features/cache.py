@@ -5,8 +5,6 @@ preprocessing and versions. When the cache exceeds its size limit, the least rec
 are NumPy archives that are read without pickle. They can safely be deleted at any time.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import hashlib

@@ -1,7 +1,5 @@
 """Locate the published weights of VBench's networks where `python -m bench fetch` stores them by default."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
 

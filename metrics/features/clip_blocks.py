@@ -1,7 +1,5 @@
 """open_clip's transformer blocks, rewritten so that `FastLayers` reaches all their layers. Only rounding differs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from open_clip.transformer import QuickGELU, ResidualAttentionBlock, Transformer, VisionTransformer

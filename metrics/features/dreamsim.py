@@ -1,7 +1,5 @@
 """Settings and files of DreamSim's features. This module does not import torch."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ as much as decoding, but the frame difference costs only a fifteenth of that. Ea
 feature.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

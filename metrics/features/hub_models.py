@@ -1,7 +1,5 @@
 """Locate and validate Hugging Face image-text models in transformers format."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Settings of the features that neural networks compute. Torch is only imported when a network is loaded."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from importlib import metadata
 from pathlib import Path

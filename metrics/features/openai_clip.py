@@ -1,7 +1,5 @@
 """Locate OpenAI's CLIP checkpoints at pinned revisions. open_clip alone would follow their main branches."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from types import MappingProxyType

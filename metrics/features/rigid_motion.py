@@ -4,8 +4,6 @@ In a still image that is moved across the screen, nothing is left to explain. An
 its objects move or because a moving camera sees them from a new angle.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Features that transform the frames before another feature sees them, as some published scripts do."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass

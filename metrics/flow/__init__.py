@@ -1,7 +1,5 @@
 """Optical flow: estimators behind one protocol, pretrained weights, warping."""
 
-from __future__ import annotations
-
 VBENCH_ESTIMATORS = ("raft_large", "mini")
 """Estimators that the dynamic degree and the static filter accept. "mini" is a toy substitute for RAFT."""
 

@@ -3,8 +3,6 @@
 Source: Kroeger et al., Fast Optical Flow using Dense Inverse Search (arXiv:1603.03590), as implemented in OpenCV.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -13,8 +13,6 @@ Example: three segments of a video with twelve frame pairs.
     True
 """
 
-from __future__ import annotations
-
 import random
 from typing import NamedTuple
 

@@ -15,8 +15,6 @@ Example: an image that moves one pixel right leaves its first column unknown and
     [False, True, True, True]
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import torch

@@ -9,8 +9,6 @@ Example: one pixel of a thumbnail gets brighter by two gray levels per frame.
     [0, 2, 4, 6, 8, 8]
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -27,8 +27,6 @@ Example: the score of a window is computed from the series alone.
     True
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ Example: two sampled pairs, which represent three pairs and one pair.
     (3.0, 2.0)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -7,8 +7,6 @@ Example: the flow keeps its sign, so motions in opposite directions cancel.
     0.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

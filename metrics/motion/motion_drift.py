@@ -5,8 +5,6 @@ Example: a video that moves at the start and is static at the end.
     0.0
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Find the spans of a video in which one still image only pans, zooms or rotates."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

@@ -7,8 +7,6 @@ Example: two of four frame pairs are frozen.
     50.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -3,8 +3,6 @@
 Importing torch takes seconds and hundreds of megabytes, which is too much just to learn that a file is missing.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from dataclasses import dataclass

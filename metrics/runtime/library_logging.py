@@ -1,7 +1,5 @@
 """Context managers that suppress library logs, which would otherwise disrupt progress bars."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -8,8 +8,6 @@ device, and `sys.stdin` reads from a private copy of the real input. It remains 
 `input()`, `breakpoint()` and a loop over `sys.stdin` continue where they were. Ctrl-C does not use the descriptor.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

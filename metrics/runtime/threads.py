@@ -4,8 +4,6 @@ Profiles fix the number of threads, so that the published metrics round alike ev
 however, the threads wait for each other: SigLIP takes 1.7 times as long with eight threads on two cores.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -17,7 +15,7 @@ MAX_PARALLEL_CALLS = 8
 
 def count_cores() -> int:
     """Return the number of cores that this process may run on."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return os.process_cpu_count() or 1
 
 
 @contextmanager

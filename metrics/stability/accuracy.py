@@ -1,7 +1,5 @@
 """The counts that describe the accuracy of a detector, and the video lengths for which they are measured."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

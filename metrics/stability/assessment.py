@@ -16,8 +16,6 @@ the video:
 The variant's calibration then maps this distance to a severity.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ A signal is one measured kind of change, such as a loss of contrast. A variant i
 `python -m bench.studies.stability fit` writes the coefficients to `coefficients.json`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache

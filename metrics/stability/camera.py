@@ -15,8 +15,6 @@ Example: the camera pans right by one pixel of 28 per sample, so the content mov
     [0.0, -0.036, -0.036]
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

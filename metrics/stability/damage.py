@@ -8,8 +8,6 @@ There are two estimates, which make different mistakes:
   only to a few.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

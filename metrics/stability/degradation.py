@@ -24,8 +24,6 @@ Example: a video that is black for its last three seconds.
     (True, 2.0)
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ Example:
     (['blur', 'color cast'], ())
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 

@@ -7,8 +7,6 @@ Example:
     (True, True)
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -12,8 +12,6 @@ Example: a video of 20 s at 8 fps that is degraded from 5 s to 11 s. The verdict
     'only_at_end'
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import numpy as np

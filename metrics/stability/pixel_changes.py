@@ -11,8 +11,6 @@ There is one value per sample, and two samples per second. Five steps reduce the
 Steps 2 and 3 do not apply to blur, to noise or to blank frames.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

@@ -10,8 +10,6 @@ A video that fails at once normally shows neither, and keeps its first frames as
 The statistic `contrast` is a logarithm, so a difference of two contrasts is a log ratio.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -7,8 +7,6 @@ Example:
     bars at the border are left out of degradation, stable time and stagnation
 """
 
-from __future__ import annotations
-
 from types import MappingProxyType
 
 CROPPING_METRICS = "degradation, stable time and stagnation"

@@ -20,8 +20,6 @@ A third prompt adds a slow rise of 20. Only the larger slow rise is subtracted, 
     5.0
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

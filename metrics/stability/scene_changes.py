@@ -5,8 +5,6 @@ sudden failure causes a large step, just as a cut does. A large step therefore c
 both sides of it are ordinary, which means that their statistics are in the range of real scenes.
 """
 
-from __future__ import annotations
-
 from types import MappingProxyType
 
 import numpy as np

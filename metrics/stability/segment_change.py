@@ -7,8 +7,6 @@ A sample's layout describes its thumbnail, without the exposure and the colors. 
 for each pixel, and one extra component at the end that sets blank thumbnails apart.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -13,8 +13,6 @@ Example: a disturbance of one second, and a failure from 5 s on.
     (2.0, 40, None)
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray

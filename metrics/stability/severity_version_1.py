@@ -6,8 +6,6 @@ Example:
     (2.5, 12, None)
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from metrics.api import Series

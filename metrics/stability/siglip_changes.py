@@ -10,8 +10,6 @@ The texts describe four kinds of degradation: oversaturated, blurry, noisy and m
 A sample is one of the frames that `ImageStatistics` measures, two per second. Only some samples have an embedding.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from importlib import resources
 from types import MappingProxyType

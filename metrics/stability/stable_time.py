@@ -7,8 +7,6 @@ no degradation, so its stable time is its whole length, 0.75 s.
     (1.0, 0.75)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -14,8 +14,6 @@ Example: the same image throughout, under changing noise.
     (100, 0.0)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 

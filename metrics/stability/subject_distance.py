@@ -4,8 +4,6 @@ A sample is one of the frames that are measured, two per second. Only some sampl
 repeats the distance of the latest sample that has one.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from metrics.api import PromptSchedule

@@ -6,8 +6,6 @@ Example: a video whose subject is replaced after four seconds.
     (0.9, 0.1)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ a segment of the video. The foreground is how much each pixel differs from it. T
 subject travels, and stays in place for water, fire or a talking head.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -9,8 +9,6 @@ Example: a score of the SigLIP variant that also stores the result of the pixels
     (('hub:google/siglip-base-patch16-224', 'pixels'), {'variant': 'pixels', 'kinds': ''})
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from pathlib import Path

@@ -6,8 +6,6 @@ Example: the second of two clips overlaps the first. Frames 0 to 2 contain only 
     (0.75, 0.5, None)
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Features that are computed on VBench-Long's re-encoded clips instead of the original frames."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -14,8 +14,6 @@ Example: a video of 5 frames at 1 fps. The last clip overlaps the previous one.
 Source: VBench 45e79ec, `vbench2_beta_long/utils.py:146-188`.
 """
 
-from __future__ import annotations
-
 import io
 import math
 from collections import deque

@@ -11,8 +11,6 @@ Example: three frames whose features turn by 60 degrees each time.
     0.375
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -8,8 +8,6 @@ Source: VBench 45e79ec, `scripts/constant.py:32-119` and `scripts/cal_final_scor
 as 0. The total of six dimensions is not in VBench's code, but papers report it (arXiv:2512.04678, section 4.1).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 

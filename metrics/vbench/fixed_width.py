@@ -9,8 +9,6 @@ Example: the aspect ratio is kept, and the height is even.
 Source: PKU-YuanGroup/Helios 2276f8f, `eval/utils/utils.py:84-118` and `eval/2_get_motion_smoothness.py:24-53`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial

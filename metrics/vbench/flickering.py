@@ -5,8 +5,6 @@ Example: two pairs, one of which differs by 51 gray levels.
     0.9
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from statistics import fmean

@@ -9,8 +9,6 @@ Example: the clips of a 48-frame video at 10 fps.
     [(0, 20), (20, 40), (28, 48)]
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Mapping
 from dataclasses import dataclass, field

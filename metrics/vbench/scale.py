@@ -7,8 +7,6 @@ Example:
 Source: VBench 45e79ec, `scripts/constant.py:30-80`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 

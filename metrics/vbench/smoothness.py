@@ -6,8 +6,6 @@ Example: two predictions with errors of 51 and 0 gray levels. Frames 0 to 2 cont
     (0.9, 0.8)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 

@@ -6,8 +6,6 @@ Example: overall consistency is only defined for the whole video.
     (0.25, None)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Operate the blind comparison with real clicks and keys, and import its answers."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import random

@@ -1,7 +1,5 @@
 """Test in a browser that a model's row opens its failures, and that each plays from just before it happens."""
 
-from __future__ import annotations
-
 import select
 import socket
 from dataclasses import replace

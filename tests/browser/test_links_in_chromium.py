@@ -1,7 +1,5 @@
 """Follow the links of the report's page, from disk and from a server, and go back."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Print the report's page, and read the PDF."""
 
-from __future__ import annotations
-
 import base64
 import re
 import shutil

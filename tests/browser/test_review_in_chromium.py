@@ -1,7 +1,5 @@
 """Operate the blind review with real clicks and keys, in the report and in its archive."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

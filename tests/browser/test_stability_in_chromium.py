@@ -1,7 +1,5 @@
 """Test the scorecard, the filmstrips and the sorted table in a browser."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Test how the page shows prompt switches, recoveries, borderline verdicts and broken videos."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

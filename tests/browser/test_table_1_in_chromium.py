@@ -1,7 +1,5 @@
 """The page of a run opens with Table 1 and its curves, and plays the videos that follow them."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The size of the chaos suite: short by default, long with `CHAOS=long` (`tox -e chaos`)."""
 
-from __future__ import annotations
-
 import os
 from typing import NamedTuple
 

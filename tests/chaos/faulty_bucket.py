@@ -1,7 +1,5 @@
 """A loopback S3 server that fails like real ones: server errors, truncated responses and timeouts."""
 
-from __future__ import annotations
-
 import random
 import threading
 import time

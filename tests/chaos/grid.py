@@ -1,7 +1,5 @@
 """Run the tiny grid in subprocesses, which tests can kill, starve or run concurrently."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -3,8 +3,6 @@
 They are combined into plugin files, so that a run loads them like any user's plugin.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from tests.support.tiny_grid import BRIGHTNESS, WALK

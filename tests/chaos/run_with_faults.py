@@ -6,8 +6,6 @@ Example:
     $ LD_PRELOAD=./faults.so FAULTS_ROOT=out … python -m tests.chaos.run_with_faults 100 12 out
 """
 
-from __future__ import annotations
-
 import ctypes
 import itertools
 import os

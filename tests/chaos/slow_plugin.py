@@ -1,7 +1,5 @@
 """A plugin file whose methods are slow enough to be killed midway."""
 
-from __future__ import annotations
-
 from tests.support.tiny_grid import BRIGHTNESS, WALK
 
 FALLS = '''

@@ -1,7 +1,5 @@
 """Snapshots of a results folder, for comparing two runs."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

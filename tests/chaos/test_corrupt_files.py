@@ -1,7 +1,5 @@
 """Corrupt every kind of file in a results folder: `verify` detects it, `run` repairs it, and nothing hangs."""
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

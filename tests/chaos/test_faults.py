@@ -4,8 +4,6 @@ A run is repeatedly extended and rescored while some reads and writes fail. Howe
 without faults gives the records of an undisturbed run.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 import shutil

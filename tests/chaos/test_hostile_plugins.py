@@ -1,7 +1,5 @@
 """A misbehaving method or metric loses only its own video or score, in serial and parallel runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

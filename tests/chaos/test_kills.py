@@ -4,8 +4,6 @@ The nine combinations are drawn without replacement, so nine kills use each one 
 undisturbed run byte for byte, with no leftover process or temporary file. No finished video is regenerated.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """Concurrent commands in one folder, and a full disk."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The method contract, checked for every registered method with the settings and weights of the mini profile."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import pytest

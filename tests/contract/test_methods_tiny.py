@@ -1,7 +1,5 @@
 """End-to-end tests of the baselines on tiny random models, stored in the layout of the pretrained checkpoints."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Settings, weights and precision of every preset in the `modern` profile. `tests/mock_hub` generates their videos."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

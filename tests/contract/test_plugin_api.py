@@ -1,7 +1,5 @@
 """Tests of the plugin API: the `check` command, the examples in the guide, and the registration of built-ins."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """OpenSora, StreamingT2V on OpenSora and OpenSoraPlan with toy weights: chunk lengths, inputs and continuity."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -1,7 +1,5 @@
 """I2VGen-XL, FreeNoise and DynamiCrafter with toy weights: chunk lengths, and the inputs that affect the video."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

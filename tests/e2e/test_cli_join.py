@@ -1,7 +1,5 @@
 """Several `run` and `score` commands add models to one results folder."""
 
-from __future__ import annotations
-
 import csv
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Tests of `list`, `doctor` and `fetch`."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from dataclasses import fields

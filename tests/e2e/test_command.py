@@ -1,7 +1,5 @@
 """Run the command from a user's directory: shadowed packages, completion, pipes, locales and permissions."""
 
-from __future__ import annotations
-
 import ctypes
 import json
 import os

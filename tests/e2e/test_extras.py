@@ -1,7 +1,5 @@
 """Every extra is installed with the versions in `constraints.txt`. `tox -e extras` installs and uses each one."""
 
-from __future__ import annotations
-
 import tomllib
 from importlib.util import find_spec
 from pathlib import Path

@@ -1,7 +1,5 @@
 """End-to-end tests of `fetch` against a local mock of the Hugging Face Hub."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

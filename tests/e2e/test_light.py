@@ -1,7 +1,5 @@
 """The light installation runs without torch, and explains how to install it when it is needed."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Scoring during training, with a toy model that improves and is logged from its training loop."""
 
-from __future__ import annotations
-
 import csv
 import json
 import os

@@ -1,7 +1,5 @@
 """Follow the tutorial's profile sections for a diffusers pipeline and for an external program."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -26,8 +26,7 @@ for name in ("EREMOTEIO", "EUCLEAN", "ENOMEDIUM", "EBADFD", "ENOKEY"):
 for name in list(vars(os)):
     if name.startswith(("sched_", "posix_f", "memfd", "pidfd", "eventfd")) or name.endswith("xattr"):
         delattr(os, name)
-if hasattr(os, "process_cpu_count"):  # On Linux, it calls `sched_getaffinity`.
-    os.process_cpu_count = os.cpu_count
+os.process_cpu_count = os.cpu_count  # On Linux, it calls `sched_getaffinity`.
 for name in ("O_TMPFILE", "O_DIRECT", "O_PATH", "O_NOATIME", "fdatasync", "pipe2", "copy_file_range", "splice"):
     vars(os).pop(name, None)
 for name in ("cpu_affinity", "io_counters", "memory_maps", "rlimit"):

@@ -1,7 +1,5 @@
 """Tests of the Python API: `run`, `score`, `report` and `load`."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`run --executor ray` on a real local cluster, including failures of its workers, nodes and driver."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

@@ -1,7 +1,5 @@
 """Run the documented GitHub Actions job: it passes for an equal version and fails for a worse one."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

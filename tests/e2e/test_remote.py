@@ -1,7 +1,5 @@
 """Runs in object storage. A loopback moto server simulates S3, and an fsspec folder simulates other backends."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`run`, `score` and `Monitor` in real processes, on a machine whose GPUs other jobs fill, reserve and free."""
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

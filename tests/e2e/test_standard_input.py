@@ -1,7 +1,5 @@
 """No program that a library or a plugin starts gets the terminal or a script's input, and the user's code keeps it."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

@@ -1,7 +1,5 @@
 """Opening third-party results executes no code, leaks nothing, and writes nowhere else."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

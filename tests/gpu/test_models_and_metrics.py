@@ -1,7 +1,5 @@
 """Run every model and metric on a real or simulated GPU, with its configured precision and each level of offloading."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Measurements that need a real GPU: MAWE's speed relative to the official script, and memory use with offloading."""
 
-from __future__ import annotations
-
 import gc
 import itertools
 import time

@@ -1,7 +1,5 @@
 """Rename our state dicts to the names in the official checkpoints, which is the inverse of the converters."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

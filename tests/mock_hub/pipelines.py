@@ -1,7 +1,5 @@
 """Mock Hub repositories of recent models: tiny networks with the real file names, shards, tokenizers and schedulers."""
 
-from __future__ import annotations
-
 import io
 import json
 import tomllib

@@ -3,8 +3,6 @@
 Most official files do not specify the architecture, so `patch_small_metric_models` patches the sizes in the loaders.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import zipfile

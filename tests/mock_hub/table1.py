@@ -4,8 +4,6 @@ File names, tensor names, nesting, shards, variants and scheduler configurations
 official files do not specify the architecture, so `patch_toy_sizes` patches the sizes in their loaders.
 """
 
-from __future__ import annotations
-
 import io
 import json
 from collections.abc import Callable, Mapping

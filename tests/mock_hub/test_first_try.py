@@ -4,8 +4,6 @@ A local mock Hub serves every repository in the weights table, in the official l
 starts with an empty cache.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

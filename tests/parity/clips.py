@@ -1,7 +1,5 @@
 """Lookup and decoding of the video clips that the metrics' golden data refers to."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

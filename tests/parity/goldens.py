@@ -1,7 +1,5 @@
 """Shared code of the parity tests: golden data folders, and hooks that record intermediate outputs."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ The original implementations received these same values when their outputs were 
 result invalidates the recordings.
 """
 
-from __future__ import annotations
-
 import math
 import zlib
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Count FLOPs, which are the same on every machine. Timings on a shared machine vary by about 25 %."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from torch.utils.flop_counter import FlopCounterMode

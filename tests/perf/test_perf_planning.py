@@ -1,7 +1,5 @@
 """Planning or resuming a run of 10,000 videos takes seconds and little memory."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -6,8 +6,6 @@ latents, and decodes all frames. In every step it runs both guidance branches th
 The slow tier counts FLOPs. The timing test is marked `by_hand`.
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 from collections.abc import Callable

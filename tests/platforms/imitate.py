@@ -5,8 +5,6 @@
 The first argument selects from `MACHINES`, and the others go to pytest. Subprocesses inherit the imitation.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -5,8 +5,6 @@ tests/releases/$(git rev-parse --short HEAD)`. The commands are listed in `COMMA
 them.
 """
 
-from __future__ import annotations
-
 import json
 import platform
 import shutil

@@ -1,7 +1,5 @@
 """A command finds the default folder and the keys that 0.11.0 gave it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Files from a newer release are rejected as such, and never reported as corrupt."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import zipfile

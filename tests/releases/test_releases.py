@@ -3,8 +3,6 @@
 Each folder next to this file is named after a release and contains the output of `sample.py` for that release.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

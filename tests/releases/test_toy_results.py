@@ -1,7 +1,5 @@
 """Toy videos and studies that earlier releases stored stay in use, although the toy weights have been retrained."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every caption in every LaTeX file says if its table has toys or is unfinished, because a table may stand alone."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

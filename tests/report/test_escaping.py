@@ -1,7 +1,5 @@
 """Test that untrusted text cannot inject formulas, escape sequences or markup into the report's files."""
 
-from __future__ import annotations
-
 import csv
 import io
 import os

@@ -1,7 +1,5 @@
 """Test that a large run is read once, and that its page shows a bounded sample of videos."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

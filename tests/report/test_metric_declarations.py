@@ -1,7 +1,5 @@
 """A metric in a plugin file can declare everything that a built-in metric declares on its card."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

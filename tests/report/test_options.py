@@ -1,7 +1,5 @@
 """Test combinations of `report` options on runs with real metrics."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

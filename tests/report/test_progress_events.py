@@ -1,7 +1,5 @@
 """A report prints its summary before it writes a file, and limits the time that it spends on previews."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

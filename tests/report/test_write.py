@@ -1,7 +1,5 @@
 """Test the report's CSV, Parquet, Markdown and LaTeX files, including their escaping."""
 
-from __future__ import annotations
-
 import csv
 import io
 import os

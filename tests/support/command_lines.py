@@ -1,7 +1,5 @@
 """Run a command of the benchmark, or check a command line without running it."""
 
-from __future__ import annotations
-
 import importlib.util
 from pathlib import Path
 

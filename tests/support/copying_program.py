@@ -1,7 +1,5 @@
 """A program that hands an existing H.264 file to `run`, so that both commands can be given the same video."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Build in-memory runs whose videos have series for MAWE, SCuts and CLIP."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -11,8 +11,6 @@ Example:
     cuda:0 [2.0, 2.0, 2.0] 1
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections import Counter

@@ -1,7 +1,5 @@
 """Make PyTorch report GPUs that this machine does not have. `fake_cuda` simulates their arithmetic instead."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """A mock Hugging Face Hub on 127.0.0.1 that implements only the requests that `fetch` needs."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Frames with a known optical flow."""
 
-from __future__ import annotations
-
 import numpy as np
 import torch
 

@@ -1,7 +1,5 @@
 """Scores and reports for the tests of ranks, flags, verdicts and notes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Locate the samples of earlier releases, and write a run as a given release."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from bench.planning.grid import empty_record, run_info

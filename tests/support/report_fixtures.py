@@ -1,7 +1,5 @@
 """Shared fixtures: the small run of `tests/support/sample_run.py`, its `Report` and its written report."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Build `Sources` and reports from in-memory records."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tiny stand-ins for a researcher's repository. A model's videos have one gray level, which the metric reads."""
 
-from __future__ import annotations
-
 import textwrap
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A small run with failures, missing scores, a different first chunk, and text that needs escaping."""
 
-from __future__ import annotations
-
 import csv
 from dataclasses import replace
 from pathlib import Path

@@ -5,8 +5,6 @@ another. Waiting fails if the GPU is "full" or "reserved". `nvidia-smi` shows ev
 had started a moment later.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """Instances of the built-in metrics that use toy or randomly initialized networks."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

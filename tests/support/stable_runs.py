@@ -1,7 +1,5 @@
 """Runs with scores of degradation, stable time and stagnation, built from the onsets that a test chooses."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Build results folders for tests of the code that reads them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Small reports that open with Table 1, and their text in every format."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

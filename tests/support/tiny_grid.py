@@ -1,7 +1,5 @@
 """A tiny grid that runs quickly: a profile, a plugin method and metric, and stored first chunks."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

@@ -5,8 +5,6 @@ of diffusers 0.42 and transformers 5 as small as its validation allows. The auto
 the pretrained ones, so the pipelines have the same constraints on frame count and resolution as the real models.
 """
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import json

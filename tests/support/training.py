@@ -1,7 +1,5 @@
 """Run a training task inside a test, and write videos to train on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from fractions import Fraction
 from pathlib import Path

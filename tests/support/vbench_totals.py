@@ -1,7 +1,5 @@
 """VBench's Quality, Semantic and Total scores, computed as in the official script."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from metrics.aggregation.totals import Formula, Total, totals

@@ -1,7 +1,5 @@
 """Write small video files for the tests of decoding and scoring."""
 
-from __future__ import annotations
-
 import shutil
 from fractions import Fraction
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Count function calls, a measure of work that does not depend on the machine or its load."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager

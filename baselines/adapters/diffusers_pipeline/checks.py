@@ -18,8 +18,6 @@ form k * step + 1. Wan's step is 4, so it would turn a request for 18 frames int
     (17, 21)
 """
 
-from __future__ import annotations
-
 import importlib.util
 from collections.abc import Mapping
 from dataclasses import replace

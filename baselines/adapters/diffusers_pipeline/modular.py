@@ -8,8 +8,6 @@ The components are loaded here instead of by `load_components`, which follows th
 only logs a component that fails to load. Custom blocks in the weights folder are not supported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ A profile may use any pipeline. For those in `PIPELINE_SPECS`, it does not need 
 document them, so the contract tests verify them by calling each pipeline with tiny models.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

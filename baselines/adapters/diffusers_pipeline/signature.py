@@ -1,7 +1,5 @@
 """Find a pipeline's class and arguments, and explain why the adapter cannot run it, before any weights load."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, fields, is_dataclass

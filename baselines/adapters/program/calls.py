@@ -4,8 +4,6 @@
 Create `out/` and the files in that folder, and run `argv` in the `cwd` from run.json.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Mapping

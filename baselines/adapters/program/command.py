@@ -12,8 +12,6 @@ and nothing that the program starts survives it. With `serve = true`, the progra
 loaded between videos (see `served.py`).
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import math

@@ -1,7 +1,5 @@
 """Look for the reason of a failed call outside the program: a full disk, or files that have vanished."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Find a program's interpreter, and name what its installation lacks, without starting the program."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Find the video that a program has written, and read it in the chunks that the program has reported."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path

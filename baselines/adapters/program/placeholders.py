@@ -1,7 +1,5 @@
 """The placeholders in a program's arguments, variables and input files. `Command` says what each one means."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

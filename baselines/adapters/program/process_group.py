@@ -1,7 +1,5 @@
 """Start external programs, pass on their output, and terminate them together with all processes that they started."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -17,8 +17,6 @@ frame of the program's output. Otherwise, a program with conditioning gets one r
 it gets only the first prompt.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

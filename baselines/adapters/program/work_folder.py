@@ -1,7 +1,5 @@
 """Temporary folders for the files of external programs, which hold whole videos and must not pile up after kills."""
 
-from __future__ import annotations
-
 import errno
 import platform
 import secrets

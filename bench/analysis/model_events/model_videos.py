@@ -3,8 +3,6 @@
 These reasons are prompt switches and a shared first chunk.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field

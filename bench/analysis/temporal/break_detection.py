@@ -11,8 +11,6 @@ Example: a video that freezes after its twentieth frame.
     ['freeze']
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from types import MappingProxyType

@@ -1,7 +1,5 @@
 """Measure how long each video and each model lasts, from the time to failure and the stability scores."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Find the modules of a plugin that its import statements do not get, because their names are taken."""
 
-from __future__ import annotations
-
 import pkgutil
 import sys
 import warnings

@@ -1,7 +1,5 @@
 """Find out from a plugin's source code which folders it may enter with `chdir`, and which settings are paths."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import defaultdict

@@ -4,8 +4,6 @@ The thread that runs the plugin records at once. The plugin's other threads and 
 trace instead; see `generators.supervision.startup.sitecustomize`.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

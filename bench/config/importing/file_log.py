@@ -3,8 +3,6 @@
 `bench.config.importing.file_events` supplies the accesses.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import secrets

@@ -5,8 +5,6 @@ blocks, the modification time, and the hash of the whole file. The hashes are ke
 checkpoint is read only once. A stored fingerprint may also be "SAMPLES/TIME", and may begin with tags such as "fresh:".
 """
 
-from __future__ import annotations
-
 import hashlib
 import operator
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Source: huggingface_hub, guide "Understand caching": `models--OWNER--NAME/refs/B
 `snapshots/COMMIT` its files. A loader that gets a repository's name follows the branch, and an update adds a snapshot.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterable

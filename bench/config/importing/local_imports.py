@@ -1,7 +1,5 @@
 """Find the user's own source files that a Python file imports, without running any of them."""
 
-from __future__ import annotations
-
 import ast
 import sys
 import sysconfig

@@ -1,7 +1,5 @@
 """Tell the user's loaded modules from the shared ones, and exchange them in `sys.modules`."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterable, Mapping

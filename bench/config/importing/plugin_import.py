@@ -1,7 +1,5 @@
 """Import plugin files, the user's modules in `baselines/` and installed plugins, each in its own scope."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib
 import sys

@@ -3,8 +3,6 @@
 A plugin shares such a module, with the values that the program has set in it, unless its source was edited afterwards.
 """
 
-from __future__ import annotations
-
 import inspect
 import marshal
 import sys

@@ -4,8 +4,6 @@ The videos of one results folder may only have read such a file, while a run in 
 may also save the file only when it exits, after its last video. Any other content of the file is not the model's.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple

@@ -12,8 +12,6 @@ Outside a scope, the calling program has its own modules back. A plugin's module
 unless their names are taken, for example for a thread that the plugin has started.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -4,8 +4,6 @@ Python cannot find a plugin file, or the package around it, under the module's n
 `sys.path`, so the plugin gets a further entry there: a folder in the user's cache with a stub for each of these names.
 """
 
-from __future__ import annotations
-
 import hashlib
 import sys
 from collections.abc import Mapping

@@ -9,8 +9,6 @@ A new preset names its release with the key `added`, so that the default folder 
 A user's group also takes precedence over a preset or its group.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

@@ -1,7 +1,5 @@
 """Run tasks in this process, in local worker processes or on a Ray cluster. All generate identical videos."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Estimate a worker's memory, and count the workers that fit into the cores, the RAM and each GPU's free memory."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -5,8 +5,6 @@ the workers of a retired GPU to unused ones. If a worker runs out of memory on a
 GPU gets one worker fewer, and the attempt does not count.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@
 others. Each worker sees only its own GPUs through `CUDA_VISIBLE_DEVICES`, which must be set before torch is imported.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Sequence
 from itertools import batched

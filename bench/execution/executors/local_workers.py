@@ -1,7 +1,5 @@
 """Choose the number of local workers and their GPUs, and describe that choice."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from bench._system.console import count_noun, log_message

@@ -9,8 +9,6 @@
 | The results folder | The creation time in run.json |
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -9,8 +9,6 @@ or its program. `bench.failures.policy` says when. Two more things can keep a ta
 If the workers have different GPUs or machines, a failed task is tried on another one first. See `second_opinion`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Run workers in local processes. They are spawned, because torch and CUDA do not survive a fork."""
 
-from __future__ import annotations
-
 import contextlib
 import faulthandler
 import gc

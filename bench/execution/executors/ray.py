@@ -22,8 +22,6 @@ Example:
     4
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import os

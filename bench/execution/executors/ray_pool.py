@@ -9,8 +9,6 @@ it only lacks something that a method may not need, it is left out once the meth
 Source: Ray 2.60, docs.ray.io, "Actors" (fault tolerance, resources, lifetimes).
 """
 
-from __future__ import annotations
-
 import os
 import pickle
 import sys

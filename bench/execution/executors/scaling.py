@@ -10,8 +10,6 @@ its free memory allows. Every GPU with room gets at least one. If the CPU alone 
 are not used. A plugin with a `device` setting gets one worker per GPU, because its memory use is unknown.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager

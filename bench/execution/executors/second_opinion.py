@@ -8,8 +8,6 @@ it, and `run.max_retries` further attempts have failed too, because another job 
 other failure is tried once more in a proven place, which has finished a task.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable
 from dataclasses import replace

@@ -7,8 +7,6 @@ The workers that start divide `THREADS_PER_LIBRARY` among themselves, so 128 wor
 With VBench-Long's encoders, only 35 fit. The threads of external programs and of Ray's workers are not limited.
 """
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Iterator
 from contextlib import contextmanager

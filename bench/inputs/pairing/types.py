@@ -1,7 +1,5 @@
 """The inputs and the result of pairing videos with prompts."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

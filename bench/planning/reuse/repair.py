@@ -5,8 +5,6 @@ Code never does: plugins and external programs need the command's own `--plugin`
 only if the plan gives it the same key, which shows that the settings are the original ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

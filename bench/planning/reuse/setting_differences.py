@@ -25,7 +25,7 @@ def list_setting_differences(grid: Grid, catalog: Catalog, store: Store, video_s
     }
     planned = restore_stored_paths(select_video_settings(sections, method), grid, catalog, store, video_set)
 
-    # The videos lack any setting that an edit has added. It differs only if the user has chosen another than its default.
+    # The videos lack any setting that an edit has added. It differs only if the user has changed its default.
     chosen, defaults = find_section(plugin, grid.profile), get_defaults(plugin.cls)
     assumed = {name: defaults.get(name) if name in chosen else value for name, value in planned.items()}
     stored = cache_key_settings(drop_added_defaults(plugin.cls, {**assumed, **video_set.settings}))

@@ -4,8 +4,6 @@ One Westfall-Young correction covers the shown models and metrics. Each total of
 the models. The report's other tables keep their rankings.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ Example:
     52.3
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The content of a report: its rows, rankings and scorecard. `bench.reporting.tables` builds its tables."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

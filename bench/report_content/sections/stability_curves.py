@@ -5,8 +5,6 @@ and a lost video is no better than the worst intact one. For intact videos of on
 table's mean, except for MAWE, which is a ratio of means.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -6,8 +6,6 @@ replaced, if the report has a newer version of it: the same file scored again, o
 generated with newer code or weights.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count

@@ -5,8 +5,6 @@ the stored change from frame to frame follows the same course. No video is decod
 record itself does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 

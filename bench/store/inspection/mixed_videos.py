@@ -7,8 +7,6 @@ The chunk in `starts/` is the right one, even if most models continued another. 
 comparable" if it has another first chunk than most models.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 

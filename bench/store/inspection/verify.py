@@ -8,8 +8,6 @@ Example:
     '52 records, 52 videos, 4 first chunks: all intact'
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Derive what earlier records lack: a program's own format (up to 0.11.0), and any distortion (up to 0.12.0)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import replace

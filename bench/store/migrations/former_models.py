@@ -4,8 +4,6 @@ That release stored only their names. It also replaced a model if only most of i
 user had named it. The records of such a model are still in the results folder.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

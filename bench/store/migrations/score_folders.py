@@ -4,8 +4,6 @@ The results are converted to the current format in a temporary folder. The first
 the original folder, next to the old ones.
 """
 
-from __future__ import annotations
-
 import re
 import weakref
 from collections.abc import Collection, Iterator, Mapping, Sequence

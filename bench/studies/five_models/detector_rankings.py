@@ -1,7 +1,5 @@
 """Rank the models with each variant of `degradation`, to show how much the seconds and the order depend on it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pandas as pd

@@ -12,8 +12,6 @@ Example:
     python -m bench.studies.gpu_memory freenoise --set video.num_frames=120
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator, Sequence
 

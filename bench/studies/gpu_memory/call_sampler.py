@@ -4,8 +4,6 @@ A video repeats the same calls of its networks thousands of times. Only the firs
 run. The others return the last result at once, and count with the measured time.
 """
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 tests/unit/baselines/test_full_size.py checks these sizes against the published checkpoints.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial

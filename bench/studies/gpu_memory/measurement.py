@@ -1,7 +1,5 @@
 """Measure a method's peak memory on a GPU, and extrapolate its time per video from a few calls of each network."""
 
-from __future__ import annotations
-
 import gc
 import math
 import time

@@ -11,8 +11,6 @@ Example:
     (3000, 1000)
 """
 
-from __future__ import annotations
-
 import weakref
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import Any

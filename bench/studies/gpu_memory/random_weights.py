@@ -1,7 +1,5 @@
 """Build networks of billions of parameters in seconds, with random weights that keep their activations finite."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any

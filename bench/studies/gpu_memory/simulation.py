@@ -4,8 +4,6 @@ The result counts weights and activations, with fused attention. It is a lower b
 workspace and the temporary tensors inside an operator.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """The methods of the `paper` profile, and the videos that they generate, for the simulation and for a GPU alike."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any

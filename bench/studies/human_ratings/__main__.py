@@ -10,8 +10,6 @@ Example:
     $ python -m bench.studies.human_ratings --ratings FETV-EVAL --clips FETV --scores my-scores.csv
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Compare CLIP scores with the rated alignment, across prompts and between the clips of one prompt."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import numpy as np

@@ -4,8 +4,6 @@ Source: Liu et al., "FETV: A Benchmark for Fine-Grained Evaluation of Open-Domai
 2023 (arXiv:2311.01813). Commits 127282c (clips, CC BY 4.0) and 1385218 (ratings).
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@ Three changes let the study finish in 20 minutes on one CPU core. The networks r
 fewer frame pairs, and the expensive metrics score only the clips of the first prompts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

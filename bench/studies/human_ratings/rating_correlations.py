@@ -1,7 +1,5 @@
 """Correlate scores with ratings, over all clips and within each model."""
 
-from __future__ import annotations
-
 from statistics import fmean
 
 import pandas as pd

@@ -16,8 +16,6 @@ Example:
     $ python -m bench.studies.mawe --originals FOLDER --prompts prompts.csv --original-scores my-scores.csv
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

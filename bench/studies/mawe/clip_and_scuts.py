@@ -17,8 +17,6 @@ The sample shows the scale of both columns, but cannot reproduce their values or
 - The five models without videos have the lowest CLIP scores in Table 1, and include the four with the most cuts.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Mapping
 from pathlib import Path

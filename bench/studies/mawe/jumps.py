@@ -7,8 +7,6 @@ Example:
     $ python -m bench.studies.mawe.jumps results/published/mini-50.zip
 """
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Iterable, Mapping
 

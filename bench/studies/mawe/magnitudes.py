@@ -1,7 +1,5 @@
 """Compare both formulas of MAWE with the published values, and between static and moving videos."""
 
-from __future__ import annotations
-
 import numpy as np
 import pandas as pd
 

@@ -4,8 +4,6 @@ Each row is one frame pair with one `variant` of optical flow: "full" as in `maw
 or "coarse". That is RAFT at 192 x 192, which is cheap enough for the many pairs on which the other results rest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import pairwise, product
 from pathlib import Path

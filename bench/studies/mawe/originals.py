@@ -1,7 +1,5 @@
 """Measure frame pairs of original video files with the paper's optical flow: RAFT at 720 x 720."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """List the videos to download, from the tables that ship with the package."""
 
-from __future__ import annotations
-
 import csv
 from collections.abc import Collection
 from dataclasses import dataclass

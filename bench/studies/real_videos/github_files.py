@@ -1,7 +1,5 @@
 """Download videos from GitHub. A file is written only after its hash is verified."""
 
-from __future__ import annotations
-
 import hashlib
 import urllib.request
 from collections.abc import Sequence

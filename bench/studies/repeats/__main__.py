@@ -1,7 +1,5 @@
 """Command line of `python -m bench.studies.repeats`."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Edit resets, loops, reversals and moving stills into real videos, and count the edits that are found in time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Store the same pictures in other ways, to test whether the file decides the verdict."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from fractions import Fraction

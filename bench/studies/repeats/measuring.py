@@ -1,7 +1,5 @@
 """Score the study's videos and their encodings, and record each verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory

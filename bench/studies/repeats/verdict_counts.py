@@ -1,7 +1,5 @@
 """Count false alarms, missed failures and kept verdicts in a table of `measure_verdicts`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pandas as pd

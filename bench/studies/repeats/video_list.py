@@ -4,8 +4,6 @@
 without cuts or titles, from repositories that played no part in the design of any rule.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Command line of `python -m bench.studies.stability`."""
 
-from __future__ import annotations
-
 import argparse
 import json
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Score videos with the other metrics that need no weights, for comparison with `degradation` and `stagnation`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -5,8 +5,6 @@ Example:
     (30, 224, 224, 3)
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

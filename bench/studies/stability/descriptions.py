@@ -1,7 +1,5 @@
 """Compute the shipped text embeddings of the descriptions that the SigLIP variant compares frames with."""
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

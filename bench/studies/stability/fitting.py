@@ -4,8 +4,6 @@ The scales of the signals are not fitted here. Each is the root mean square of i
 136 videos under `videos/` and `originals/`. `more_grain` was set with synthetic noise, and `content_change` is doubled.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple

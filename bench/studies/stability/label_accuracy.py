@@ -10,8 +10,6 @@ Example:
     '90% [60%, 98%], 9 of 10'
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

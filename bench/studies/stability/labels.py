@@ -17,8 +17,6 @@ Optional columns:
 Other columns are ignored.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import math

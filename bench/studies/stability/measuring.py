@@ -1,7 +1,5 @@
 """Compute the features of labelled videos from their samples. The expensive ones are kept in the work folder."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path

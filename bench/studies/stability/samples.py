@@ -1,7 +1,5 @@
 """Decode the sampled frames of labelled videos once, and keep them in a work folder."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

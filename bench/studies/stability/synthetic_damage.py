@@ -9,8 +9,6 @@ Example:
     ((24, 24, 3), (2, 2, 8))
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import cv2

@@ -4,8 +4,6 @@ Damage is added to the videos that hold up, and to the first frame of all others
 here. A linear model on the network's features learns the severities afterwards; see `bench.studies.stability.fitting`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Measure how far `degradation` moves when a few frames are cut from either end of a video."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ defines it, and a narrow one distilled from it is used at inference. The refiner
 space, which is trained longest for the best reconstruction.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -4,8 +4,6 @@ The scoring model uses `open_clip` and the image encoder uses transformers. They
 method is conditioned on the model that scores it.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -4,8 +4,6 @@ Like the pretrained refiner, it has its own autoencoder and text encoder. It lea
 degraded, upscaled and noised one.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -5,8 +5,6 @@ decoder blurs outlines and gives small details wrong colors. The encoder stays f
 and the U-Net needs no retraining.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

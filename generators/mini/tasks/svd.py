@@ -1,7 +1,5 @@
 """A toy Stable Video Diffusion: an image-to-video model for 25 frames that uses the shared image VAE."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -4,8 +4,6 @@ Appearance is learned here, because a frame costs an eighth of what it costs in 
 trained jointly and then frozen. An encoder trained contrastively on single frames would ignore words about motion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

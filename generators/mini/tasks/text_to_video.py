@@ -4,8 +4,6 @@ It generates the shared first chunk and is the base model of StreamingT2V. Its s
 text-to-image model. It is trained on clips, interleaved with batches of single frames to keep the frames sharp.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

@@ -11,8 +11,6 @@ of this work:
 Source: Teed and Deng, RAFT (arXiv:2003.12039), section 3.2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import ceil
 

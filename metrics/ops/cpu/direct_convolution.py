@@ -5,8 +5,6 @@ AMD's CPUs. The private operators that `torch.compile` calls always use oneDNN. 
 apply a ReLU at no cost. They have no gradient.
 """
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 from torch.nn import functional

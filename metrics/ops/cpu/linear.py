@@ -4,8 +4,6 @@ torch computes these layers with MKL, which leaves AVX-512 unused on AMD's CPUs.
 slightly faster with AVX2 alone. MKL is tuned for Intel's CPUs, so they keep it, and ARM and GPUs keep their libraries.
 """
 
-from __future__ import annotations
-
 import torch
 from torch import Tensor
 from torch.nn import functional

@@ -9,8 +9,6 @@ Example: 28 black rows above the picture. One more row is counted, because resiz
     29
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from metrics.stability.features.lines import BLURRED_LINES, MIN_EDGE_FRACTION, Lines, count_leading, skip_first_second

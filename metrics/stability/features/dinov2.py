@@ -3,8 +3,6 @@
 Source: Oquab et al., DINOv2: Learning Robust Visual Features without Supervision (arXiv:2304.07193).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path

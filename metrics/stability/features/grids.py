@@ -9,8 +9,6 @@ Example: a dark video above a bright one.
     True
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

@@ -9,8 +9,6 @@ Example:
     (0.0, 1.0, (28, 28))
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from types import MappingProxyType

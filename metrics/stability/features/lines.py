@@ -9,8 +9,6 @@ Example: an image that is black in its first ten rows, and gray below. Both rows
     [9, 10]
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

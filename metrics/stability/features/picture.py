@@ -12,8 +12,6 @@ Example: black bars of 28 rows at the top and the bottom. One more row is remove
     (slice(29, 195, None), ('bars',))
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

@@ -8,8 +8,6 @@ Example:
     (3, [0, 4, 8])
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray

@@ -8,8 +8,6 @@ There are two ways to recognize a still image:
    fixed shot has no such edge.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

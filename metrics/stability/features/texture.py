@@ -7,8 +7,6 @@ Example:
     (752,)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from importlib import resources

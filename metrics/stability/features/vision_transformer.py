@@ -4,8 +4,6 @@ Source: Oquab et al., DINOv2: Learning Robust Visual Features without Supervisio
 are those of the checkpoint `facebook/dinov2-small`. The tests compare the result with `transformers`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path

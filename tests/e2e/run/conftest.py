@@ -1,7 +1,5 @@
 """Working folders: one with the faulty plugin, and one with the first chunks of the trivial baselines."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

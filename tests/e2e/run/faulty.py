@@ -1,7 +1,5 @@
 """A method and a metric that fail on request, and a wrapper that calls `run` with them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The advice at the end of a command follows from the cause, and the plan names what cannot work."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

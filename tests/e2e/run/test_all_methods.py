@@ -1,7 +1,5 @@
 """Run the README's two commands with every default model, using the toy weights and few steps."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Corrupt and truncated files are reported and regenerated. `verify` finds them without changing anything."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """`run --dry-run`, and the checks before a run stores anything."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A failing plugin loses only its own video or score. Work skipped for missing weights is done later."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

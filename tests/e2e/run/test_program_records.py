@@ -1,7 +1,5 @@
 """A run keeps a program's output and its calls. A bundle has the calls without local paths, and no output."""
 
-from __future__ import annotations
-
 import json
 import zipfile
 from pathlib import Path

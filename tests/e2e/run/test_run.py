@@ -1,7 +1,5 @@
 """The `run` command: its files, its output, and identical videos regardless of workers and interruptions."""
 
-from __future__ import annotations
-
 import csv
 import json
 import os

@@ -1,7 +1,5 @@
 """A second command in a results folder adds to the table. Only a sweep hides videos, and it says so."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """No key from the environment, an argument or a setting reaches a results folder, a report or a bundle."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """A setting that cannot change a frame never costs a finished video, whichever release has stored it."""
 
-from __future__ import annotations
-
 import json
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A grid of the trivial baselines Still and Pan."""
 
-from __future__ import annotations
-
 import shlex
 
 from bench.config.catalog import find_plugins

@@ -1,7 +1,5 @@
 """A folder of small videos, images and files that are not videos."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A method, a brightness metric, and a wrapper that calls `score` with that metric."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Changing the prompt or frame rate of external videos recomputes only the affected scores."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

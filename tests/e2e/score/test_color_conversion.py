@@ -1,7 +1,5 @@
 """`run.color_conversion` decides how external videos are decoded, and scores of the two conversions never mix."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`score` with other RAFT checkpoints, and its predictions of the time that RAFT needs."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Corrupt, moved, modified and invalid videos and records, and failing metrics."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Model and video names are short, distinct, escaped when printed, and never treated as URLs."""
 
-from __future__ import annotations
-
 import csv
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests of which profile scores a results folder, and how the report names it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

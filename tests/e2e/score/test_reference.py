@@ -1,7 +1,5 @@
 """`--reference` measures how far the videos of a modified model are from those of the original."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Generator

@@ -1,7 +1,5 @@
 """The `score` command: inputs, prompts, chunk boundaries, and reuse of results by later commands."""
 
-from __future__ import annotations
-
 import csv
 import hashlib
 import json

@@ -4,8 +4,6 @@ Each network samples its input down to the size that it was trained on, and enla
 the networks works at the profile's resolution, length, precision and number of steps.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from functools import wraps

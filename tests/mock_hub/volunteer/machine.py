@@ -1,7 +1,5 @@
 """A volunteer's machine, for each process that a command starts: two simulated GPUs, of which the first is busy."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

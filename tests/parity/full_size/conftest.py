@@ -1,7 +1,5 @@
 """Fixtures of the full-size comparisons, whose weights take several GB of memory and of disk space."""
 
-from __future__ import annotations
-
 import gc
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Recorded outputs of the original implementations at full size, and the `paper` profile's methods on a CPU."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path

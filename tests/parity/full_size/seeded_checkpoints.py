@@ -5,8 +5,6 @@ depends on the tensor's name. The original implementations received these same v
 Any change to a function's result invalidates the recordings.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import zlib

@@ -1,7 +1,5 @@
 """DynamiCrafter matches the official code at full size, after conversion of its checkpoint."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 from transformers import CLIPVisionConfig, CLIPVisionModel

@@ -1,7 +1,5 @@
 """OpenSora matches the official code at full size, when it is loaded from files in the official layout."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.parity.full_size.recordings import Recording, paper_method

@@ -1,7 +1,5 @@
 """The refiner's U-Net matches MS-Vid2Vid-XL at full size, after conversion of its checkpoint."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 

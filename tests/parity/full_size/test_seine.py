@@ -1,7 +1,5 @@
 """SEINE matches the official code at full size, after conversion of its checkpoint."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 from diffusers import AutoencoderKL

@@ -4,8 +4,6 @@ The checkpoint's models are loaded one at a time, because together they take 13 
 allocator keeps freed memory.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

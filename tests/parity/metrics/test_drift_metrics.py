@@ -1,7 +1,5 @@
 """Color drift, motion drift and chunk discontinuity against the scripts that long-video papers use."""
 
-from __future__ import annotations
-
 import json
 
 import numpy as np

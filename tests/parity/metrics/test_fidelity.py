@@ -1,7 +1,5 @@
 """PSNR, SSIM and LPIPS against the results of widely used scripts."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """AnimateDiff's UNet and SparseCtrl's encoder match the outputs of the official implementation."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 from diffusers import SparseControlNetModel, UNetMotionModel

@@ -1,7 +1,5 @@
 """With doubled image latents, diffusers' I2VGen-XL UNet matches the official VGen implementation."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import torch

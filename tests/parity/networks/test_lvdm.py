@@ -1,7 +1,5 @@
 """VideoCrafter2, FreeNoise and DynamiCrafter match the outputs of their official implementations."""
 
-from __future__ import annotations
-
 import copy
 
 import pytest

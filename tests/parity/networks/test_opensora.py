@@ -1,7 +1,5 @@
 """Open-Sora 1.2 matches the official implementation: transformer, temporal autoencoder and sampling loop."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """OpenSoraPlan 1.2 matches the official implementation: inpainting transformer, mask folding and autoencoder."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

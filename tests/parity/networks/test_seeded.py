@@ -1,7 +1,5 @@
 """The seeded weights are the recorded ones on this machine, and leave no layer or gate at zero."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.parity.seeded import seeded_normal, seeded_weight

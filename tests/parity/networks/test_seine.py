@@ -1,7 +1,5 @@
 """SEINE's UNet matches the outputs of the official implementation."""
 
-from __future__ import annotations
-
 import torch
 
 from baselines.seine.network import RelativeBias, SeineUNet, convert_seine_keys

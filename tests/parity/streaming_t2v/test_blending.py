@@ -1,7 +1,5 @@
 """Compare the refiner's solver and randomized blending with recordings of the official sampler on a toy denoiser."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterator

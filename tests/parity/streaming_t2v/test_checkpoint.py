@@ -1,7 +1,5 @@
 """Check that every tensor of the official checkpoint is converted with the right shape, or is known to be unused."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Compare the streaming network's modules with recorded outputs of the official code."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Compare the refiner's U-Net with recorded outputs of MS-Vid2Vid-XL."""
 
-from __future__ import annotations
-
 import torch
 from diffusers import UNet3DConditionModel
 

@@ -171,6 +171,7 @@ def install(import_patches):
     """Patch this process, and add the patches of libraries to lists by module name."""
     patch_file_system()
     remove_linux_interfaces()
+    os.process_cpu_count = os.cpu_count
     sys.platform = PlatformName(sys.platform)
     linux_strerror = os.strerror
     os.strerror = lambda number: BSD_ERROR_TEXTS.get(number) or linux_strerror(number)

@@ -1,7 +1,5 @@
 """The archives of the blind studies reveal no model, and `judge` reads their answers into the same report."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

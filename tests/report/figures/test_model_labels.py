@@ -1,7 +1,5 @@
 """In every figure, the models can be told apart without color, and their labels are distinct, whole and visible."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import combinations
 

@@ -1,7 +1,5 @@
 """Test that figures are reproducible and fully labeled, and that a report writes only inside its folder."""
 
-from __future__ import annotations
-
 import math
 import shutil
 from dataclasses import replace

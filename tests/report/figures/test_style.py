@@ -1,7 +1,5 @@
 """The models of Table 1 have the same style in every report, and other models differ from them."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The curves of Table 1 are exact, are in their CSV file, and name each model once."""
 
-from __future__ import annotations
-
 import io
 from dataclasses import replace
 from html import unescape

@@ -1,7 +1,5 @@
 """Every failure is listed with its evidence, at a bounded cost."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from dataclasses import replace

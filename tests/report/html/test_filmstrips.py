@@ -1,7 +1,5 @@
 """Filmstrips and tables follow the first failure of a video, and name its cause."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

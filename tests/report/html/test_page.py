@@ -1,7 +1,5 @@
 """Test the HTML page of a small run: its structure, images and text."""
 
-from __future__ import annotations
-
 import io
 import re
 import shutil

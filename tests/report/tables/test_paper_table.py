@@ -1,7 +1,5 @@
 """The files for a paper: the plain table, the figures at column width, and the filmstrip."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

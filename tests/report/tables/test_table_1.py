@@ -1,7 +1,5 @@
 """Table 1 has the three columns of the paper, on the screen and in its files."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

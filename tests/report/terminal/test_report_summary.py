@@ -1,7 +1,5 @@
 """The report of a run opens with Table 1, its leaders and its stability curves."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Build small requests and first chunks, and run the diffusers adapter on them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Generate a short video with any registered method, at settings that run quickly."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from bench.config.plugin import Plugin

@@ -1,7 +1,5 @@
 """Tiny, randomly initialized components of a latent diffusion model."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

@@ -1,7 +1,5 @@
 """The presets of the `modern` profile, adapted to the pipelines of `tiny_modern`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Build the per-frame series of videos that change at chosen frames, for the tests of a model's events."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

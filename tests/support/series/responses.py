@@ -1,7 +1,5 @@
 """Classify how a measurement responds to a distortion of increasing strength."""
 
-from __future__ import annotations
-
 import pandas as pd
 
 from bench.validation.metrics_under_test import MEASUREMENTS_BY_NAME

@@ -1,7 +1,5 @@
 """Build the stored stillness score of a video with frozen frames or cuts."""
 
-from __future__ import annotations
-
 from bench.store.records import StoredScore
 from tests.support.sample_run import NUM_FRAMES
 

@@ -1,7 +1,5 @@
 """Tests of the chunk-by-chunk generation loop."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ The names and shapes of the tensors are compared in networks/test_checkpoints.py
 tests/parity/streaming_t2v/test_checkpoint.py.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import diffusers

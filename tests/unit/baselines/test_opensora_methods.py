@@ -1,7 +1,5 @@
 """End-to-end tests of OpenSora and OpenSoraPlan on tiny random models, stored in the official layout."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

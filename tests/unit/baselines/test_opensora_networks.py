@@ -1,7 +1,5 @@
 """The models of Open-Sora 1.2 and OpenSoraPlan 1.2: checkpoint keys, sizes, sampling, tiling and input checks."""
 
-from __future__ import annotations
-
 import json
 import math
 import os

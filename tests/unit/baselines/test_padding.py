@@ -1,7 +1,5 @@
 """Tests of padding frames to a native resolution, and of removing the padding."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 from hypothesis import given, settings

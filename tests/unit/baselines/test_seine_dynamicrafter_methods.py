@@ -1,7 +1,5 @@
 """End-to-end tests of SEINE and DynamiCrafter-XL on tiny models, and conversion of their official checkpoints."""
 
-from __future__ import annotations
-
 import math
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """StreamingT2V on OpenSora: equality with OpenSora at initialization, the memories, training and storage."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

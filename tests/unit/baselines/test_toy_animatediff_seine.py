@@ -1,7 +1,5 @@
 """The toy AnimateDiff, SparseCtrl and SEINE: their initialization for training, and their bundled weights."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The training tasks of OpenSora and OpenSoraPlan: model inputs, training of all parameters, and export."""
 
-from __future__ import annotations
-
 import math
 import shutil
 import zlib

@@ -1,7 +1,5 @@
 """The training tasks of I2VGen-XL, FreeNoise and DynamiCrafter: initialization, training and export."""
 
-from __future__ import annotations
-
 import zlib
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of the trivial baselines `still` and `pan`, and of the rendered ground truth."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from importlib.metadata import entry_points

@@ -1,7 +1,5 @@
 """Tests of `bench.load`, which returns scores as a DataFrame."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

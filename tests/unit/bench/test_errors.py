@@ -1,7 +1,5 @@
 """Errors of plugins point to the author's line and keep the full traceback."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Seeds from 0 to 2^64 - 1, as used by torch and ComfyUI, work from the command line to every table."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

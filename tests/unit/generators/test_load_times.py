@@ -1,7 +1,5 @@
 """Check that the one-time import of a method's libraries counts as loading time and not as generation time."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Scoring of frames in memory, and metrics installed by other packages."""
 
-from __future__ import annotations
-
 import copy
 import os
 import pickle

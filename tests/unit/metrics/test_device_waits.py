@@ -1,7 +1,5 @@
 """The CPU synchronizes with the GPU once per video, not once per batch, step or window."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Callable

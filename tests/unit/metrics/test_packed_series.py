@@ -1,7 +1,5 @@
 """Reports hold series as arrays. That saves memory, and neither results nor plugins can tell the difference."""
 
-from __future__ import annotations
-
 import tracemalloc
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """The fake CUDA device rejects what a real one rejects, and counts synchronizations."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

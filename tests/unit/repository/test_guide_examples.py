@@ -3,8 +3,6 @@
 Commands that download weights or generate videos take too long here. `test_documents.py` checks their options.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

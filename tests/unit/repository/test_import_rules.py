@@ -1,7 +1,5 @@
 """Import rules that import-linter cannot check: cycles, imports hidden in strings and imports of test files."""
 
-from __future__ import annotations
-
 import re
 
 import grimp

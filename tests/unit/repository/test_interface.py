@@ -1,7 +1,5 @@
 """Programs that follow the manual keep working: every Python name, flag and setting in it exists."""
 
-from __future__ import annotations
-
 import re
 from importlib.metadata import entry_points
 

@@ -1,7 +1,5 @@
 """The tests do not depend on whether the developer has run `fetch degradation`."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

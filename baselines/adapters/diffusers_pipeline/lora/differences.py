@@ -4,8 +4,6 @@ Tools that extract a LoRA from a fine-tuned model, such as LightX2V and ComfyUI,
 tables and small layers in full. PEFT has no adapter for these. They have no rank, so only `lora_scale` multiplies them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -7,8 +7,6 @@ Example:
     (Layer(prefix='lora_unet_', name='blocks_0_ffn_2'), 'alpha')
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections import defaultdict

@@ -10,8 +10,6 @@ Example:
     ['blocks.0.attn2.to_out.0']
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 

@@ -1,7 +1,5 @@
 """Prepare LoRAs before the base model loads, tell the user how they will act, and add them to the pipeline."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import math

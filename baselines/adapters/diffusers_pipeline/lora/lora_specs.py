@@ -5,8 +5,6 @@ Example:
     Lora(location='style.safetensors', scale=0.8, part='', config_scale=None)
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ finetrainers' configuration in the header, and PEFT's `adapter_config.json`. koh
 because converters multiply the weights by it and still keep it in the header.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

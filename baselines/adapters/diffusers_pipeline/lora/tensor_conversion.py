@@ -1,7 +1,5 @@
 """Convert a LoRA's tensors to the format of diffusers, and check them against a model that has no weights yet."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

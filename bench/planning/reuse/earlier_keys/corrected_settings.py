@@ -4,8 +4,6 @@ A video's key depends on its method's settings, so a corrected setting changes t
 affect the frames, the finished video is kept. Otherwise it is generated again, and a note names the settings.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

@@ -19,8 +19,6 @@ Example:
     True
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any

@@ -4,8 +4,6 @@ Such a file adds `MARKER` to the settings, and so to the keys. Videos under a ke
 the differences would not have changed them.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from baselines.adapters.diffusers_pipeline.load_problems import check_local_loras

@@ -3,8 +3,6 @@
 A results folder with such videos stays in the earlier mode, also for further prompts, so that no row mixes both modes.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from bench._system.console import count_noun, escape_text

@@ -4,8 +4,6 @@ A group of presets gains members, which changes its default folder. And up to 0.
 method in a profile that extends `modern` inherited from the preset of its name, which changes its keys too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 

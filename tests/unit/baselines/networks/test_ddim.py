@@ -1,7 +1,5 @@
 """The samplers use the official timesteps, agree with diffusers, and sample from the right distribution."""
 
-from __future__ import annotations
-
 import pytest
 import torch
 from diffusers import DDIMScheduler

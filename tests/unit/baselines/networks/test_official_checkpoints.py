@@ -1,7 +1,5 @@
 """The models of SEINE, VideoCrafter2, DynamiCrafter and I2VGen-XL: checkpoint keys, sizes and attention behavior."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

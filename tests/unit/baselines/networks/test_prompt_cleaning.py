@@ -1,7 +1,5 @@
 """Prompt cleaning of OpenSora and OpenSoraPlan removes markup and leaves ordinary prompts intact."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

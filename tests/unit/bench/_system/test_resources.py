@@ -1,7 +1,5 @@
 """The number of workers follows the cores of the job or container, not those of the machine."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Mapping
@@ -82,9 +80,8 @@ def test_memory_is_limited_by_control_groups(tmp_path, monkeypatch, group, files
     assert available_memory(tmp_path) == expected
 
 
-def test_without_affinity_proc_and_control_groups_the_whole_machine_counts(tmp_path, monkeypatch):
-    monkeypatch.delattr(os, "sched_getaffinity", raising=False)
-    monkeypatch.setattr(os, "cpu_count", lambda: 10)
+def test_without_proc_and_control_groups_the_whole_machine_counts(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "process_cpu_count", lambda: 10)
     monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=9000))
     assert (count_usable_cores(tmp_path), available_memory(tmp_path)) == (10, 9000)
 

@@ -1,7 +1,5 @@
 """Commands that need no neural network do not import torch, and a late import gets our settings."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests of the progress display and of the hints at the end of a run."""
 
-from __future__ import annotations
-
 import io
 import sys
 from typing import Any

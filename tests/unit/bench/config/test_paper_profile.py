@@ -1,7 +1,5 @@
 """The paper profile has a working section for every model in StreamingT2V's Table 1."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import huggingface_hub

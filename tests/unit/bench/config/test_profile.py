@@ -1,7 +1,5 @@
 """Tests of the built-in profiles, and of loading profiles."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

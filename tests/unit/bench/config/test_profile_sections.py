@@ -1,7 +1,5 @@
 """Tests of methods that are defined in profile sections, and of prompts that change over time."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Isolation of plugins: their exceptions, return values and changes to global state."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -3,8 +3,6 @@
 The frames stay the same, and the record states the option.
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The scorer: a failing metric loses only its own score, and cached features are not recomputed."""
 
-from __future__ import annotations
-
 import re
 import time
 from dataclasses import dataclass

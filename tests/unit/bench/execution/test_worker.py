@@ -1,7 +1,5 @@
 """A worker does only the missing work of a task, and reports what happened to it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

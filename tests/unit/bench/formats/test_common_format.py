@@ -1,7 +1,5 @@
 """`score --size --rate --frames` converts videos to one resolution, frame rate and length."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The regression gate: losses, missing scores, margins and too few prompts."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """A model whose short videos never degrade is not worse than a model whose longer videos do."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The agreement of the metrics with people's judgements."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Bradley-Terry strengths and their confidence intervals."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

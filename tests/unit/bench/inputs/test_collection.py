@@ -1,7 +1,5 @@
 """Collect videos and their prompts from files, folders, globs and prompt lists."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Output folders of real generators: every video gets its own prompt, or an error explains how to proceed."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Inputs that exceed a limit are rejected immediately, and the error states their size."""
 
-from __future__ import annotations
-
 import struct
 import zipfile
 from pathlib import Path

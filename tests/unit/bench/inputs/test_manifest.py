@@ -1,7 +1,5 @@
 """Manifests and video order: no value is silently truncated, merged, dropped or paired."""
 
-from __future__ import annotations
-
 import csv
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """User-supplied names: any script, both Unicode normal forms, and files that other systems added or renamed."""
 
-from __future__ import annotations
-
 import unicodedata
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Prompt list formats used by public repositories, tested with small samples and with the real files."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A protocol selects some prompts of a longer list, for generating and for scoring."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

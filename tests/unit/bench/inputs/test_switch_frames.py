@@ -3,8 +3,6 @@
 The expected frames follow from each generator's block arithmetic. All prompts are made up.
 """
 
-from __future__ import annotations
-
 import json
 import pickle
 import re

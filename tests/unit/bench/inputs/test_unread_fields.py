@@ -1,7 +1,5 @@
 """Switch times are read or rejected, and a field that may hold them or a further prompt is named."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

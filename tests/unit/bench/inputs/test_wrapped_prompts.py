@@ -1,7 +1,5 @@
 """A prompt that an editor wrapped over two lines is noticed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

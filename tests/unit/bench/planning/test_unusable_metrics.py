@@ -1,7 +1,5 @@
 """`doctor` and `--dry-run` call a metric ready only if it can be loaded."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Locks between processes are exclusive, and a killed process's locks and files are cleaned up."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import multiprocessing

@@ -1,7 +1,5 @@
 """The index of a run: a command reads exactly the records and videos that have changed."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

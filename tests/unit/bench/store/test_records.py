@@ -1,7 +1,5 @@
 """Records and run.json are validated field by field on read and write, and means cover the right videos."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """Detection of transient storage errors, and the retry schedule."""
 
-from __future__ import annotations
-
 import errno
 import os
 import time

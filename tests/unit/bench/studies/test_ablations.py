@@ -1,7 +1,5 @@
 """Tests of the ablation study: its tables, the attribute check, and resuming a run."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Tests of the studies of the refiner: their cached variants, scores and figures."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Tests of `bench.studies.endurance` with the toy weights."""
 
-from __future__ import annotations
-
 import pytest
 
 from bench import run

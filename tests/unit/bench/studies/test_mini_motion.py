@@ -1,7 +1,5 @@
 """Tests of the motion classifier on rendered clips, whose true motion is known."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Tests of the training samples in which the toy StreamingT2V needs its anchor, and of the command that uses them."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

@@ -1,7 +1,5 @@
 """The bundled weights do what the manual says: CAM keeps its order, APM uses its anchor, and the refiner sharpens."""
 
-from __future__ import annotations
-
 from functools import partial
 from statistics import mean
 

@@ -1,7 +1,5 @@
 """Tests of the rendered toy dataset and of sampling clips from it."""
 
-from __future__ import annotations
-
 from multiprocessing import get_context
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of the toy StreamingT2V's training windows and of the noise in their conditioning frames."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 import torch

@@ -1,7 +1,5 @@
 """Tests of randomized blending: chunking, thresholds, and the equivalence of wavefront and lock-step denoising."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Tests of reading and converting official checkpoints: hashes, corrupt files, unsafe pickles and tensor names."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from argparse import Namespace

@@ -1,7 +1,5 @@
 """Tests of the StreamingT2V method with tiny random networks: frames, seeds, resuming, refinement and errors."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests of the streaming network: its output at initialization, the effect of its memories, and saving and loading."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 import re

@@ -1,7 +1,5 @@
 """Tests of StreamingT2V's training: samples, the loss, trainable parameters and resuming."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tests of the one-time conversion of official checkpoints."""
 
-from __future__ import annotations
-
 import errno
 import multiprocessing
 import os

@@ -1,7 +1,5 @@
 """Tests of the weights table, of resolving weights locations, and of loading pipeline components."""
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import json

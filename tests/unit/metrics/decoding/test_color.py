@@ -1,7 +1,5 @@
 """Our RGB conversion is byte-identical to PyAV's slower converter with the same flags."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 import av

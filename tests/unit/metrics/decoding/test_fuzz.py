@@ -4,8 +4,6 @@
 run also finds damage that no reader can detect: overwritten bytes that still decode, in a format without checksums.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Files modeled on bug reports of other tools are decoded as FFmpeg decodes them, or are rejected."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

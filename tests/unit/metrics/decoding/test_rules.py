@@ -1,7 +1,5 @@
 """The decoding rules on synthetic files: orientation, bit depth, folders, animations, frame rates and paths."""
 
-from __future__ import annotations
-
 import os
 import struct
 import sys

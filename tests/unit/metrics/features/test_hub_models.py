@@ -1,7 +1,5 @@
 """Score text alignment with transformers models, using a tiny randomly initialized SigLIP."""
 
-from __future__ import annotations
-
 import io
 import logging
 import shutil

@@ -1,7 +1,5 @@
 """Motion amplitude against known motions. Its card compares it with published values."""
 
-from __future__ import annotations
-
 import cv2
 import numpy as np
 import pytest

@@ -1,7 +1,5 @@
 """The style phrase of a prompt, from the prompt list to the score."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

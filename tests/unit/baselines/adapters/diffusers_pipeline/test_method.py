@@ -1,7 +1,5 @@
 """Tests of the diffusers adapter, with the real pipeline classes and tiny random models."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import shutil

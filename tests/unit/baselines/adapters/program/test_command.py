@@ -1,7 +1,5 @@
 """Tests of the adapter for external programs, with one toy program per kind of interface."""
 
-from __future__ import annotations
-
 import json
 import sys
 import time

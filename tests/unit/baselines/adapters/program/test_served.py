@@ -1,7 +1,5 @@
 """Tests of persistent programs (`serve = true`), with a toy program whose behavior is selected by its prompt."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

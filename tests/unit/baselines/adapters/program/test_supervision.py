@@ -1,7 +1,5 @@
 """One-shot and served programs are supervised alike: their output, their errors, their calls and their descendants."""
 
-from __future__ import annotations
-
 import dataclasses
 import errno
 import json

@@ -1,7 +1,5 @@
 """The summary of the breaks agrees with the scorecard."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from bench.analysis.dataframes.break_rows import summarize_break_kinds

@@ -1,7 +1,5 @@
 """The times of a report, by model and hardware."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Streaming measurements from scripted clocks and from external timing files."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, replace
 from pathlib import Path

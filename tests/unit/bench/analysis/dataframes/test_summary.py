@@ -1,7 +1,5 @@
 """Every output gives the same number for a model."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pandas as pd

@@ -1,7 +1,5 @@
 """The flags of models whose videos are missing or cannot be compared."""
 
-from __future__ import annotations
-
 import csv
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A fault is attributed to a model only if it is visible and lines up under different prompts, for no other reason."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

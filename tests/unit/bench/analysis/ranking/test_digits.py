@@ -1,7 +1,5 @@
 """Every table prints enough digits of a user's metric to tell its models apart."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 from types import SimpleNamespace

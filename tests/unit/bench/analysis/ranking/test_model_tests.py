@@ -1,7 +1,5 @@
 """The paired tests between the models of a report, and the ties that follow from them."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from itertools import product

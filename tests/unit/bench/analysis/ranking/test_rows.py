@@ -1,7 +1,5 @@
 """The rows of the results table: their order, means, counts and published values."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

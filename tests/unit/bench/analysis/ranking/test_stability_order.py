@@ -1,7 +1,5 @@
 """A report says which models hold up, which fail, when and how."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Videos of nearly equal lengths are compared on their common duration, and others never yield a false winner."""
 
-from __future__ import annotations
-
 import random
 import shutil
 from dataclasses import dataclass, replace

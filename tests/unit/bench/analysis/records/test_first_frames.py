@@ -1,7 +1,5 @@
 """`report --frames N` gives the results that scoring only the first N frames gives."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -1,7 +1,5 @@
 """No result depends on the order of the folders, apart from the order of the rows and their labels."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Which videos count as equal, and on which metrics the others are not compared."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

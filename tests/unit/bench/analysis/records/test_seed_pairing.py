@@ -1,7 +1,5 @@
 """External videos are paired for tests even if their seeds differ."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

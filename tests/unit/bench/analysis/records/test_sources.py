@@ -1,7 +1,5 @@
 """Reports of a results folder filled by several commands, and of several folders."""
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import replace

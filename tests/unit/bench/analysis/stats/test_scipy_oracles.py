@@ -1,7 +1,5 @@
 """The bootstrap, the sign-flip test, Holm's correction and the Kaplan-Meier estimate agree with SciPy."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import numpy as np

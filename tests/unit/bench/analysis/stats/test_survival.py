@@ -1,7 +1,5 @@
 """The Kaplan-Meier estimate and its confidence band."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Injected artifacts are detected at the right frame, and clean videos have no breaks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Test curves over time: their windows, seams, and the number of videos behind each point."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 from pathlib import Path

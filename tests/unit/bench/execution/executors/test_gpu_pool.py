@@ -1,7 +1,5 @@
 """A full, reserved or broken GPU costs time, never a video, as long as another GPU works."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from concurrent.futures import Future

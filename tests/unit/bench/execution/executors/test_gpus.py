@@ -1,7 +1,5 @@
 """One mechanism measures the GPUs and assigns them to the workers of `run` and `score`."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

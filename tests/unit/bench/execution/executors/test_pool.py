@@ -1,7 +1,5 @@
 """The pool assigns tasks to workers, and decides what follows when a worker is lost."""
 
-from __future__ import annotations
-
 from collections import Counter
 from concurrent.futures import Future
 from dataclasses import replace

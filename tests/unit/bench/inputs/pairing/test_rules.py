@@ -1,7 +1,5 @@
 """Videos are paired with prompts by their file names, either correctly or not at all."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
 

@@ -1,7 +1,5 @@
 """Tables round-trip in every combination of format, encoding, separator, line ending and header."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """`bench.inputs.tables.reader`: tables as people, editors and spreadsheets save them."""
 
-from __future__ import annotations
-
 import json
 from datetime import date
 from pathlib import Path

@@ -1,7 +1,5 @@
 """On generated results, every name, count and claim of the scorecard can be found in the data."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 

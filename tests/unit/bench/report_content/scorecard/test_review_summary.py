@@ -1,7 +1,5 @@
 """Test the blind review from its sample, through `judge`, to the scorecard, the tables, `load` and bundles."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """The scorecard names a winner only if the tests support one, and fits on a screen."""
 
-from __future__ import annotations
-
 import math
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A point of a curve is Table 1's mean in a time window, and the other scores over time follow the same rules."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

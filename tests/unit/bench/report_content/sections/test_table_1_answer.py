@@ -1,7 +1,5 @@
 """The sentence under Table 1 is true in every case, and the same in every format."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

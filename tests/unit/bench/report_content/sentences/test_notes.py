@@ -1,7 +1,5 @@
 """The caveats and footnotes under the results table."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """An unfinished table says so, and the advice of `report` finishes it."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Tests of the distillation of the wide toy autoencoder into the narrow one."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Protocol tables: measured and published models, totals, deviations, imports and exports."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 from dataclasses import replace
