@@ -136,19 +136,10 @@ class VideoFile:
         import av
 
         try:
-            with _open_container(self.path) as container:
+            with av.open(str(self.path.absolute()), options=OPEN_OPTIONS) as container:
                 streams = [s for s in container.streams.video if not s.disposition & av.stream.Disposition.attached_pic]
                 if not streams:
                     raise VideoFileError(f"{self.path.name!r} has no video stream")
                 yield container, streams[0]
         except av.FFmpegError as error:
             raise VideoFileError(f"{self.path.name!r} is damaged or not a video ({error.strerror})") from error
-
-
-def _open_container(path: Path) -> Any:
-    """Open a local file, even if its tags are not UTF-8."""
-    import av
-
-    if av.__version__.startswith("18."):  # PyAV 19 removed this argument, and always decodes tags this way.
-        return av.open(str(path.absolute()), options=OPEN_OPTIONS, metadata_errors="surrogateescape")
-    return av.open(str(path.absolute()), options=OPEN_OPTIONS)

@@ -59,8 +59,6 @@ def open_container(path: Path, formats: str | None = None) -> Any:
     options = {"protocol_whitelist": "file"}
     if formats is not None:
         options["format_whitelist"] = formats
-    if av.__version__.startswith("18."):  # PyAV 19 removed this argument, and always decodes tags this way.
-        return av.open(str(path), options=options, metadata_errors="surrogateescape")
     return av.open(str(path), options=options)
 
 

@@ -83,7 +83,7 @@ def test_the_guide_installs_the_safety_checker_whose_weights_are_fetched():
 
 def test_pyav_is_capped_below_its_next_major_version():
     (pyav,) = (Requirement(line) for line in PROJECT["dependencies"] if normalize(line) == "av")
-    assert list(pyav.specifier.filter(["18.1.0", "19.2.0", "20.0.0"])) == ["18.1.0", "19.2.0"]
+    assert list(pyav.specifier.filter(["18.1.0", "19.2.0", "20.0.0"])) == ["19.2.0"]
 
 
 def test_neither_the_package_nor_an_extra_replaces_a_newer_pytorch():
@@ -93,7 +93,7 @@ def test_neither_the_package_nor_an_extra_replaces_a_newer_pytorch():
 
 def test_diffusers_is_capped_above_the_tested_versions():
     (diffusers,) = (Requirement(line) for line in PROJECT["dependencies"] if normalize(line) == "diffusers")
-    assert list(diffusers.specifier.filter(["0.42.1", "0.43.0", "0.44.0", "0.45.0"])) == ["0.42.1", "0.43.0", "0.44.0"]
+    assert list(diffusers.specifier.filter(["0.43.0", "0.44.0", "0.45.0"])) == ["0.44.0"]
 
 
 def test_the_ptlflow_extra_excludes_the_parser_that_breaks_it():
