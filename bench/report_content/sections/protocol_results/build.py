@@ -1,6 +1,6 @@
 """Build a protocol's table: read each model's values, list the deviations, select the columns, and rank."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
@@ -93,7 +93,7 @@ def _select_rows(rows: Sequence[TableRow], *, has_videos: bool) -> list[TableRow
 
 def _find_row_deviations(
     protocol: Protocol, results: Results, row: ProtocolRow, model_values: Sequence[ModelValues]
-) -> Sequence[str]:
+) -> Iterator[str]:
     """Return how a model deviates from the protocol. Without videos, only the names in its result files are checked."""
     records = results.finished(row.method)
     counts = None
