@@ -167,8 +167,8 @@ def check_resampling(path: Path, fps: float, rate: float) -> None:
     if fps < rate and not same_rate(fps, rate):
         raise VideoError(
             "slow",
-            f"{path} has {fps:.4g} fps and cannot be upsampled to {rate:g} fps. Set --rate to the lowest frame rate "
-            "of all videos, or to a divisor of it.",
+            f"{path} has {fps:.4g} fps and cannot be upsampled to {rate:g} fps. Set --rate to the greatest common "
+            "divisor of all videos' frame rates, such as 8 for 16 and 24 fps. If it is below 4 fps, omit --rate.",
         )
 
 

@@ -44,7 +44,7 @@ def test_videos_of_different_formats_are_converted_to_one(tmp_path: Path) -> Non
 
 def test_resampling_drops_frames_and_never_adds_any(tmp_path: Path) -> None:
     slow = film(tmp_path / "a.mkv", 32, 32, fps=8)
-    with pytest.raises(VideoError, match=r"has 8 fps and cannot be upsampled to 16 fps\. Set --rate"):
+    with pytest.raises(VideoError, match=r"has 8 fps .* upsampled to 16 fps\. Set --rate to the greatest common div"):
         list(read_frames(slow, wanted=FrameFormat(rate=16)))
     assert sum(map(len, read_frames(slow, wanted=FrameFormat(rate=16, stated_fps=32)))) == 8
 
