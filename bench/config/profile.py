@@ -170,7 +170,7 @@ _TYPED_TABLES = {"": (Profile, PROFILE_ALIASES), "run": (RunSettings, RUN_ALIASE
 
 _get_type_hints = cache(get_type_hints)
 
-_ADAPTER_ALIASES = {"conditioning": "takes", "drop_leading_frames": "drop"}
+_ADAPTER_ALIASES = {"conditioning": "takes", "drop_leading_frames": "drop", "license": "licence"}
 
 CLASS_ALIASES = {"command": _ADAPTER_ALIASES, "diffusers_video": _ADAPTER_ALIASES}
 """Clearer spellings of keys in sections that define a method, by the value of `class`."""

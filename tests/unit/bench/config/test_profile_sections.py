@@ -52,12 +52,32 @@ def test_section_defines_a_model_with_settings_and_a_key(tmp_path: Path) -> None
     assert "mine" in [cell.method for cell in planned(tmp_path, WAN + metadata, methods="g").cells]
 
 
+@pytest.mark.parametrize(
+    ("section", "overrides"),
+    [
+        (WAN + 'license = "MIT"\n', []),
+        ('class = "command"\nargv = ["true"]\nlicense = "MIT"\n', []),
+        (f'class = "parent"\nlicense = "MIT"\n[methods.parent]\n{WAN}licence = "other"\n', []),
+        (WAN + 'licence = "other"\n', ["methods.mine.license=MIT"]),
+    ],
+)
+def test_license_has_two_spellings(tmp_path: Path, section: str, overrides: list[str]) -> None:
+    catalog = find_plugins().with_sections(profile(tmp_path, section, *overrides).methods)
+    assert catalog.methods["mine"].info.licence == "MIT"
+
+
+def test_configuration_of_a_plugin_keeps_a_setting_named_license(tmp_path: Path) -> None:
+    section = profile(tmp_path, 'class = "zoom"\nlicense = "key.txt"\n').methods["mine"]
+    assert strip_description(section) == {"license": "key.txt"}
+
+
 def test_key_depends_on_settings_but_not_on_descriptions(tmp_path: Path) -> None:
     def key(section: str) -> str:
         return planned(tmp_path, section).cells[0].key
 
     plain = key(WAN)
     assert key(WAN + 'title = "Another"\nlicence = "x"\n') == plain
+    assert key(WAN + 'license = "x"\n') == plain
     assert key(WAN + "num_frames = 17\n") != plain
     assert key(WAN + "arguments.guidance_scale = 2.0\n") != plain
 
@@ -69,7 +89,8 @@ def test_key_depends_on_settings_but_not_on_descriptions(tmp_path: Path) -> None
         ("class = 3\n", "class must be a string"),
         (WAN + "title = 3\n", "methods.mine.title: Expected 'str'"),
         (WAN + "guidance_scale = 5.0\n", "unknown setting 'guidance_scale'"),
-        (WAN + "license = 'MIT'\n", "unknown setting 'license'. Available: .*. Did you mean licence\\?"),
+        (WAN + "license = 'MIT'\nlicence = 'MIT'\n", "license and licence are the same setting"),
+        ("class = 'svd'\nlicense = 'MIT'\n", "unknown setting 'license'. Available: .*. Did you mean licence\\?"),
         (WAN + "num_frames = 80\n", "use 77 or 81"),
         ('class = "diffusers_video"\n', "pipeline is missing"),
         ('class = "command"\n', "argv is missing"),
