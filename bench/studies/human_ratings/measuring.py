@@ -1,14 +1,14 @@
 """Score the clips, and keep the scores in a CSV file so that the study can be resumed.
 
-Three changes let the study finish in 20 minutes on one CPU core. The networks run in bfloat16, `mawe_fast` samples
-fewer frame pairs, and the expensive metrics score only the clips of the first prompts.
+Three changes keep the study short on a CPU. The networks that have such a setting run in bfloat16, `mawe_fast` samples
+fewer frame pairs, and the expensive metrics score only the clips of the first prompts. The stored scores of subject
+consistency come from bfloat16 too, so new ones, which use float32, differ by rounding.
 """
 
 from collections.abc import Sequence
 from pathlib import Path
 
 import pandas as pd
-import torch
 
 from bench.studies.human_ratings.fetv import MODELS, Clip
 from metrics import Metric, WeightsError, score
@@ -39,8 +39,7 @@ def score_missing_clips(clips: Sequence[Clip], flow_weights: str, file: Path) ->
     (subject_consistency,) = resolve_metrics(["subject_consistency"], profile="paper").values()
     if isinstance(subject_consistency, WeightsError):
         raise subject_consistency
-    with torch.autocast("cpu", torch.bfloat16):  # This metric has no setting for its precision.
-        _append_scores(clips, subject_consistency, file)
+    _append_scores(clips, subject_consistency, file)
 
 
 def _append_scores(clips: Sequence[Clip], metric: Metric, file: Path) -> None:
