@@ -177,6 +177,7 @@ class Clock {
     this.lastTick = performance.now();
     this.setRate(this.rate);
     for (const element of this.unfinishedVideos) element.play().catch(() => {});
+    this.onFrame(this.frame);
     cancelAnimationFrame(this.request);
     this.request = requestAnimationFrame(() => this.tick());
   }

@@ -1,6 +1,7 @@
 """A value has the type of its setting, whether it comes from `--set`, from a profile or from the Python API."""
 
 import dataclasses
+import inspect
 import json
 import random
 import re
@@ -122,7 +123,10 @@ def draw_value(example, rng, path=""):
 
 def list_examples(plugin, profile):
     """Yield the dotted name of each setting and of each entry of its dictionaries, with a value of its type."""
-    annotations = {field.name: field.type for field in dataclasses.fields(plugin.cls)}
+    annotations = {
+        field.name: field.type if isinstance(field.type, str) else inspect.formatannotation(field.type)
+        for field in dataclasses.fields(plugin.cls)
+    }
     for name, value in resolve(plugin, profile).items():
         if isinstance(value, dict):
             yield from ((f"{name}.{key}", item) for key, item in value.items() if "." not in key)
