@@ -1,6 +1,7 @@
 """Build the last lines of `run --dry-run`: the trial for models without an estimate, and the totals."""
 
 import heapq
+import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -72,7 +73,7 @@ class PlanTotals:
         text = f"{format_hours(self._predict_elapsed_seconds() / 3600)} on {count_noun(self.workers, 'worker')}"
         if get_device_type(run.device) == "cuda":
             worker_hours = (sum(self.seconds.values()) + self.overhead_seconds) / 3600
-            text = f"{format_gpu_hours(worker_hours * (run.gpus_per_worker or 1))}, or {text}"
+            text = f"{format_gpu_hours(worker_hours * max(run.gpus_per_worker, 1))}, or {text}"
         if uncounted:
             return f"at least {text}, not counting {abbreviate(uncounted, MAX_LISTED_MODELS)}"
         return f"about {text}"
@@ -88,8 +89,14 @@ class PlanTotals:
             num_first = int(new[name] == planned[name] and has_large_models(self.work.grid))
             first_pass += [seconds] * num_first
             rest += [seconds] * (count - num_first)
-        phases = _simulate_queue(first_pass, self.workers) + _simulate_queue(rest, self.workers)
-        return phases + self.overhead_seconds / self.workers
+        queues = self._count_parallel_videos()
+        return _simulate_queue(first_pass, queues) + _simulate_queue(rest, queues) + self.overhead_seconds / queues
+
+    def _count_parallel_videos(self) -> int:
+        """Return how many videos advance at full speed. Workers that share a GPU take turns on it."""
+        run = self.work.grid.profile.run
+        shares_gpus = get_device_type(run.device) == "cuda" and 0 < run.gpus_per_worker < 1
+        return math.ceil(self.workers / int(1 / run.gpus_per_worker + 1e-9)) if shares_gpus else self.workers
 
     def _describe_disk(self) -> str:
         grid, store = self.work.grid, self.work.store

@@ -104,7 +104,7 @@ def _explain_missing_clips(timed: ClipsByDimension) -> str:
 def _explain_missing_drift(timed: ClipsByDimension, drift: str, prefix: str) -> str:
     clips = [own for videos in timed.values() for own in videos.values()]
     lengths = join_words([f"{length:g} s" for length in sorted({own.clip_seconds for own in clips})], "or")
-    sentences = [f"its windows do not consist of whole clips, which last {lengths}"]
+    sentences = [f"it needs several windows that consist of whole clips, which last {lengths}"]
     usable = [name for name in DRIFTS if _has_drift(timed, name)]
     if usable:
         nearest = min(usable, key=lambda name: abs(BY_SIMILARITY.index(name) - BY_SIMILARITY.index(drift)))

@@ -208,6 +208,7 @@ def test_a_comparable_video_predicts_other_prompts(run_command):
         ("--workers 8", "1.5 GPU hours, or 20 minutes on 8 workers"),
         ("--workers 9", "1.5 GPU hours, or 10 minutes on 9 workers"),
         ("--workers 3 --gpus-per-worker 2", "3.0 GPU hours, or 30 minutes on 3 workers"),
+        ("--workers 8 --gpus-per-worker 0.25", "1.5 GPU hours, or 50 minutes on 8 workers"),
     ],
 )
 def test_a_plan_without_a_gpu_ends_with_the_totals_of_the_target_machine(run_command, monkeypatch, options, total):
