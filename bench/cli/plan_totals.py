@@ -1,16 +1,18 @@
 """Build the last lines of `run --dry-run`: the trial for models without an estimate, and the totals."""
 
 import heapq
-import math
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import fmean
 
+from msgspec import structs
+
 from bench._system.console import abbreviate, count_noun
 from bench._system.devices import get_device_type
 from bench.cli.command_advice import format_command
+from bench.execution.executors.gpus import count_requested_gpus
 from bench.planning.estimates.comparable_videos import find_comparable_videos
 from bench.planning.grid import Grid
 from bench.planning.hardware import GIGABYTE, Machine, video_gb
@@ -95,8 +97,9 @@ class PlanTotals:
     def _count_parallel_videos(self) -> int:
         """Return how many videos advance at full speed. Workers that share a GPU take turns on it."""
         run = self.work.grid.profile.run
-        shares_gpus = get_device_type(run.device) == "cuda" and 0 < run.gpus_per_worker < 1
-        return math.ceil(self.workers / int(1 / run.gpus_per_worker + 1e-9)) if shares_gpus else self.workers
+        if get_device_type(run.device) != "cuda":
+            return self.workers
+        return min(self.workers, count_requested_gpus(structs.replace(run, workers=self.workers)))
 
     def _describe_disk(self) -> str:
         grid, store = self.work.grid, self.work.store

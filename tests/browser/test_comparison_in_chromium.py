@@ -292,6 +292,18 @@ def test_space_pauses_after_any_button_and_presses_none(browser, study, locate, 
         assert (read_count(page), is_playing(page)) == (count, not was_playing)
 
 
+def test_the_play_button_changes_before_the_next_animation_frame(browser, study, locate):
+    page = start(browser, locate(study))
+    answer(page, "a")
+    wait_for_script(page, ACCEPTS_ANSWER)
+    page.execute_script(
+        "window.labels = [];"
+        "addEventListener('keydown', () => labels.push(document.getElementById('judge-play').ariaLabel));"
+    )
+    press(page, SPACE, SPACE)
+    assert page.execute_script("return labels") == ["Play", "Pause"]
+
+
 def test_one_seek_bar_controls_both_videos_and_the_page_counts_the_pairs(browser, archives, locate, results):
     page = start(browser, locate(archives["comparison"]))
     answer(page, "a")

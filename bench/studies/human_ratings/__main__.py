@@ -2,7 +2,7 @@
 
 A second table compares CLIP with FETV's own CLIPScore, and within the clips of one prompt.
 
-With `--ratings` alone, the stored scores are used. With `--clips`, missing scores are computed first, which takes up to
+With `--ratings` alone, the stored scores are used. With `--clips`, missing scores are computed first, which can take
 over 20 minutes on one core and needs the weights of `python -m bench fetch clip subject_consistency mawe`.
 
 Example:
