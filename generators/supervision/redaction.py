@@ -69,6 +69,8 @@ PREFIXED_KEY = re.compile(
 KEY_PREFIX = re.compile(r"hf_|gh[opsur]_|r8_|sk-|github_pat_|glpat-|wandb_v1_|xox[bp]-|AIza|AKIA")
 """Finds the places where `PREFIXED_KEY` can match, which is much faster than trying all places."""
 
+OPTION = re.compile(r"--?[A-Za-z][\w.-]*")
+
 URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)([^/\s@]+)@")
 
 HIDDEN = re.compile(r"<hidden-[0-9a-f]{4}>")
@@ -152,14 +154,16 @@ def map_texts(value: Any, convert: Callable[[str, str], object], name: str = "")
     """Apply `convert(dotted name, text)` to each string in a JSON value. In a list, an option names the next item."""
     if isinstance(value, str):
         return convert(name, value)
+    if isinstance(value, (int, float)):  # the most common case, for which the checks below are slow
+        return value
     if isinstance(value, Mapping):
         return {key: map_texts(item, convert, f"{name}.{key}") for key, item in value.items()}
     if not isinstance(value, list | tuple):
         return value
     items = []
     for previous, item in pairwise(["", *value]):
-        follows_option = re.fullmatch(r"--?[A-Za-z][\w.-]*", str(previous)) and not str(item).startswith("--")
-        items.append(map_texts(item, convert, str(previous) if follows_option else name))
+        follows_option = isinstance(previous, str) and OPTION.fullmatch(previous) and not str(item).startswith("--")
+        items.append(map_texts(item, convert, previous if follows_option else name))
     return tuple(items) if isinstance(value, tuple) else items
 
 

@@ -11,6 +11,7 @@ import tempfile
 import time
 import weakref
 from collections.abc import Sequence
+from functools import lru_cache
 from pathlib import Path, PurePath
 from threading import Thread
 from typing import NamedTuple
@@ -372,4 +373,9 @@ def _is_visible_in_project(path: Path, folders: Sequence[Path]) -> bool:
 
 def normalize_path(path: str | Path) -> Path:
     """Return an absolute path without "..". Links stay, so that a moved link counts as a change."""
-    return Path(os.path.abspath(path))  # noqa: PTH100 - `Path.resolve` would follow links
+    return _parse_path(os.path.abspath(path))  # noqa: PTH100 - `Path.resolve` would follow links
+
+
+@lru_cache(maxsize=2**15)  # After each video, the files of all imported modules are parsed and hashed again.
+def _parse_path(text: str) -> Path:
+    return Path(text)
