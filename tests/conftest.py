@@ -244,6 +244,21 @@ def shared_imports(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPat
         request.getfixturevalue("fork_client").install(monkeypatch.setattr)
 
 
+@pytest.fixture(scope="session")
+def network_fork_client():
+    from tests.support.fork_server import NETWORK_LIBRARIES, start_server
+
+    with start_server(NETWORK_LIBRARIES) as client:
+        yield client
+
+
+@pytest.fixture
+def shared_network_imports(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Like `shared_imports`, but the processes also start with PyTorch, diffusers and transformers."""
+    if sys.platform == "linux":
+        request.getfixturevalue("network_fork_client").install(monkeypatch.setattr)
+
+
 @pytest.fixture(scope="module")
 def shared_image_features() -> Generator[None]:
     """Measure equal frames only once per test file."""
@@ -316,6 +331,14 @@ def _fingerprint_figure(figure) -> str:
         elif isinstance(artist, Line2D):
             parts.append((artist.get_xydata().tobytes(), artist.get_markevery()))
     return hashlib.sha256(repr(parts).encode()).hexdigest()
+
+
+@pytest.fixture
+def without_figures(monkeypatch: pytest.MonkeyPatch, blank_figures: None) -> None:
+    """Write reports without plots, contact sheets and filmstrips. The curves of result files become placeholders."""
+    monkeypatch.setattr("matplotlib.figure.Figure.savefig", lambda figure, path, **options: path.write_text("<svg/>"))
+    for name in ("draw_plots", "draw_sheets", "draw_filmstrip"):
+        monkeypatch.setattr(f"bench.reporting.write.{name}", lambda *arguments: {})
 
 
 @pytest.fixture

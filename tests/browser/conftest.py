@@ -30,6 +30,7 @@ from metrics.api import MetricInfo
 from tests.support import sample_run
 from tests.support.curve_runs import describe_run, make_video
 from tests.support.stable_runs import stability_run, stability_scores
+from tests.support.tiers import by_hand_except
 
 if TYPE_CHECKING:
     from selenium.webdriver import Chrome
@@ -65,6 +66,9 @@ UNUSED_FEATURES = (
 )
 """Chromium's own interface, a new process for each page, and its services. They take a third of its CPU time."""
 
+also_served = pytest.mark.parametrize("locate", ["file", "served"], indirect=True)
+"""Marks a test that CI also runs on a server, because it seeks in videos or depends on the page's origin."""
+
 
 def skip_or_fail(what: str) -> None:
     """Skip the test because a tool is missing. With `CI=true`, fail instead."""
@@ -74,6 +78,13 @@ def skip_or_fail(what: str) -> None:
     if os.environ.get("CI") == "true":
         pytest.fail(sentence)
     pytest.skip(sentence)
+
+
+def write_page(store: Store, **arguments: object) -> Path:
+    """Write a report with placeholders for the plots' PDF files, which take long and to which the page only links."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("bench.reporting.figures.saving.save_pdf", lambda _, name, folder: folder.write_text(name, "PDF"))
+        return write_report(store, **arguments)
 
 
 @pytest.fixture(scope="session")
@@ -119,7 +130,7 @@ def write_video(store: Store, record: Record, number: int) -> Record:
 @pytest.fixture(scope="session")
 def report(run: Store) -> Path:
     """The report's page. A bundle is written next to the results folder."""
-    return write_report(run, options=ReportOptions(bundle=run.path.parent / "run.zip"))
+    return write_page(run, options=ReportOptions(bundle=run.path.parent / "run.zip"))
 
 
 @pytest.fixture(scope="session")
@@ -132,7 +143,7 @@ def study(tmp_path_factory: pytest.TempPathFactory) -> Path:
     store.open(replace(info, prompts=tuple(prompts.values())))
     for number, record in enumerate(records):
         store.save(sample_run.write_video(store, replace(record, prompt=prompts[record.prompt.id]), blue=10 * number))
-    return write_report(store, options=ReportOptions(review_prompts=3))
+    return write_page(store, options=ReportOptions(review_prompts=3))
 
 
 @pytest.fixture(scope="session")
@@ -147,7 +158,7 @@ def table_1_page(tmp_path_factory: pytest.TempPathFactory) -> Path:
     store.open(replace(describe_run(videos), plugins=(), settings={}))
     for number, video in enumerate(videos):
         store.save(write_video(store, replace(video, fps=FPS, height=32, width=32), number))
-    return write_report(store)
+    return write_page(store)
 
 
 @pytest.fixture(scope="session")
@@ -160,9 +171,9 @@ def archives(study: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str,
     return {name: folder / name / "index.html" for name in names}
 
 
-@pytest.fixture(params=["file", "served"])
+@pytest.fixture(params=by_hand_except(["file", "served"], "file"))
 def locate(request: pytest.FixtureRequest) -> Iterator[Callable[[Path], str]]:
-    """A function that returns the URL of a page. The test runs once on files, and once on a server."""
+    """A function that returns the URL of a page. The test runs on files and, by hand, on a server."""
     with ExitStack() as servers:
         yield Path.as_uri if request.param == "file" else lambda page: servers.enter_context(serve(page))
 

@@ -11,11 +11,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.reporting import write_report
 from bench.reporting.html.transcode import encode_preview, wrap_rgb_frames
 from bench.store.file_operations import file_digest
 from bench.store.store import Store
-from tests.browser.conftest import open_page, serve, serve_without_videos
+from tests.browser.conftest import also_served, open_page, serve, serve_without_videos, write_page
 from tests.support.browser import (
     ENTER,
     SPACE,
@@ -75,7 +74,7 @@ def external(tmp_path_factory):
         store.save(replace(record, source=str(path), video_sha256=file_digest(path), video_bytes=path.stat().st_size))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("bench.report_content.sections.preview_selection.PREVIEW_PIXELS", 2 * LENGTH * 16 * 16)
-        return write_report(store)
+        return write_page(store)
 
 
 def follow(page, link, downloads):
@@ -121,7 +120,15 @@ def is_at(page, index, place):
     return page.execute_script(READ_TOP, index) == pytest.approx(place, abs=1)
 
 
-@pytest.mark.parametrize("name", ["report", "study", "external"])
+@pytest.mark.parametrize(
+    ("name", "locate"),
+    [
+        *((name, "file") for name in ("report", "study", "external")),
+        ("external", "served"),
+        *(pytest.param(name, "served", marks=pytest.mark.by_hand) for name in ("report", "study")),
+    ],
+    indirect=["locate"],
+)
 def test_every_link_has_a_target_and_back_returns_to_it(browser, request, name, locate, tmp_path):
     page = open_page(browser, locate(request.getfixturevalue(name)), width=1280, height=720)
     page.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allowAndName", "downloadPath": str(tmp_path)})
@@ -159,6 +166,7 @@ def test_a_model_without_failures_opens_its_stagnant_videos(browser, study):
     assert texts(page, ".further-finding .said + span") == ["frame 8"] * 2
 
 
+@also_served
 def test_a_finding_leads_the_keyboard_to_its_player_and_names_its_frame_also_after_a_reload(browser, study, locate):
     def assert_at_players():
         assert page.switch_to.active_element == find(page, "#play")

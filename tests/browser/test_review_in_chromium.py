@@ -10,7 +10,7 @@ from bench.human_eval.review_import import import_review
 from bench.reporting import write_report
 from bench.store.reviews import merge_reviews, read_review, restore_answers
 from bench.store.store import Store
-from tests.browser.conftest import AXE, open_page, open_study, serve_without_videos, skip_or_fail
+from tests.browser.conftest import AXE, also_served, open_page, open_study, serve_without_videos, skip_or_fail
 from tests.support.browser import (
     END,
     ENTER,
@@ -74,6 +74,7 @@ def export(page, folder):
     return [(answer.kind, answer.frame, answer.comment) for answer in read_review(folder / "review.json").answers]
 
 
+@also_served
 def test_a_review_by_keyboard_is_blind_and_survives_undo_and_a_reload(browser, study, locate, tmp_path):
     page = open_study(browser, locate(study), "#review")
     assert enter(page, "Ann", ENTER) == "Finished prompts: 0 of 3 · video 1 of 2"
@@ -130,6 +131,7 @@ def test_the_review_opens_from_the_report_and_is_accessible_on_a_phone(browser, 
     wait_for_script(page, "return document.body.innerText.includes('Steady') && document.title.includes('synthetic')")
 
 
+@also_served
 def test_every_control_of_the_player_selects_a_frame_or_a_speed(review):
     drag(review, "#review-scrub", 0.1, 0.51)
     assert read_frame(review) == NUM_FRAMES // 2
@@ -187,7 +189,7 @@ def test_a_review_by_mouse_counts_for_the_videos_of_the_run(review, study, tmp_p
     assert {answer.video for answer in answers} == {record.video_sha256 for record in records}
 
 
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_a_disagreement_with_the_checks_plays_its_video(browser, study, tmp_path):
     page = open_study(browser, study, "#review")
     press(page, "Cy", ENTER, *[END, "l", ENTER] * 2)
@@ -202,7 +204,7 @@ def test_a_disagreement_with_the_checks_plays_its_video(browser, study, tmp_path
     assert sorted(starts) == pytest.approx([0, 8.5])  # Three seconds before the earlier failure.
 
 
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_a_phone_shows_every_comment_and_tells_the_review_from_the_checks(browser, study, tmp_path):
     page = open_study(browser, study, "#review")
     comments = ["one", "two", "an unfinished prompt"]

@@ -11,7 +11,7 @@ class SuiteSize(NamedTuple):
 
     `seed` determines their times and places. `kills` counts signals that hit a live process, `corruptions` counts
     corrupted files, and `faults` counts failing calls, in a folder and in a bucket. A schedule is a run with several
-    faults; see `schedules.py`.
+    faults; see `schedules.py`. `interleaving.py` explains `stride`.
     """
 
     seed: int
@@ -20,10 +20,11 @@ class SuiteSize(NamedTuple):
     faults: int
     forked_schedules: int
     spawned_schedules: int
+    stride: int
 
 
-SHORT = SuiteSize(seed=1, kills=9, corruptions=39, faults=100, forked_schedules=16, spawned_schedules=1)
-LONG = SuiteSize(seed=2, kills=300, corruptions=200, faults=1000, forked_schedules=2000, spawned_schedules=15)
+SHORT = SuiteSize(seed=1, kills=9, corruptions=39, faults=50, forked_schedules=8, spawned_schedules=1, stride=2)
+LONG = SuiteSize(seed=2, kills=300, corruptions=200, faults=1000, forked_schedules=2000, spawned_schedules=15, stride=1)
 
 
 @pytest.fixture(scope="session")

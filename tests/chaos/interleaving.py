@@ -1,8 +1,9 @@
 """Run three commands without locks, one storage operation at a time, and kill them on the way.
 
-    python -m tests.chaos.interleaving folder|bucket
+    python -m tests.chaos.interleaving folder|bucket STRIDE
 
 Each writer is a forked process that waits for its turn before every operation, so a seed gives one interleaving.
+From one round to the next, the kills come STRIDE writes later.
 """
 
 import errno
@@ -196,7 +197,7 @@ def check(out):
     shutil.rmtree("shared-run")
 
 
-def main(storage):
+def main(storage, stride):
     sections = "".join(f'[methods.{name}]\nclass = "still"\n' for name in METHODS)
     Path("tiny.toml").write_text(
         PROFILE + sections + '[first_chunk]\nweights = "mini:text_to_video"\nrefiner = ""\nnum_frames = 2\n'
@@ -208,7 +209,7 @@ def main(storage):
     out = "s3://shared-run" if storage == "bucket" else "shared-run"
     check(out)  # This also imports everything once.
     gc.freeze()
-    for step in itertools.count():
+    for step in itertools.count(step=int(stride)):
         print(f"step {step}", flush=True)
         rng = random.Random(step)
         # One writer always survives, and has to cope with what the others leave behind.
@@ -222,4 +223,4 @@ def main(storage):
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])

@@ -1,5 +1,6 @@
 """A misbehaving method or metric loses only its own video or score, in serial and parallel runs."""
 
+import sys
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,7 @@ from bench.store.store import Store
 from tests.chaos.grid import build_command, run_command
 from tests.chaos.hostile import METHODS, METRICS, killing_plugin_source, plugin_source
 from tests.support.commands import call
+from tests.support.fork_server import FORKING_BENCH
 from tests.support.tiny_grid import arguments, videos, write_first_chunks, write_inputs
 
 pytestmark = [pytest.mark.chaos, pytest.mark.slow]
@@ -26,7 +28,8 @@ def test_hostile_methods(tmp_path: Path, executor: str, kills: bool, monkeypatch
     for out in ("clean", "out"):
         write_first_chunks(tmp_path, out)
     assert call(*arguments(methods="still,pan", out="clean")) == 0
-    result = run_command(tmp_path, build_command(*EXECUTORS[executor], methods=",".join(["still", *selected, "pan"])))
+    words = arguments(*EXECUTORS[executor], methods=",".join(["still", *selected, "pan"]))
+    result = run_command(tmp_path, [sys.executable, *FORKING_BENCH, *words])
     assert result.returncode == 1, result.stderr
     assert "\nout: " in result.stdout, result.stdout
     assert "PRINTED" not in result.stdout

@@ -15,11 +15,11 @@ pytestmark = [
 
 
 @pytest.mark.parametrize("storage", ["folder", "bucket"])
-def test_one_more_command_gives_a_whole_run_with_one_first_chunk_per_prompt(storage, tmp_path):
+def test_one_more_command_gives_a_whole_run_with_one_first_chunk_per_prompt(storage, extent, tmp_path):
     pytest.importorskip("fsspec", reason="the extra `remote` is not installed")
-    command = [sys.executable, "-m", "tests.chaos.interleaving", storage]
+    command = [sys.executable, "-m", "tests.chaos.interleaving", storage, str(extent.stride)]
     result = subprocess.run(
         command, cwd=tmp_path, env=environment(), capture_output=True, text=True, timeout=1800, check=False
     )
     assert result.returncode == 0, result.stdout[-20:] + result.stderr
-    assert result.stdout.count("step") > 15
+    assert result.stdout.count("step") * extent.stride > 15

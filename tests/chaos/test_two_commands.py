@@ -72,7 +72,7 @@ main(sys.argv[1:])
     assert "Traceback" not in result.stderr
 
 
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_a_full_disk_gives_a_one_line_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A file size limit simulates a full disk while writing run.json, a video or the report."""
     monkeypatch.chdir(tmp_path)

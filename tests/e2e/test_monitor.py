@@ -94,7 +94,7 @@ def read_curves(*folders: str, column: str = "run", **options: str) -> dict[str,
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("in_process", "workdir")
+@pytest.mark.usefixtures("in_process", "workdir", "blank_figures")
 def test_each_training_run_has_its_own_curve() -> None:
     ema = log_noise("ema", {0: 60, 100: 10})
     regular = log_noise("regular", {0: 60, 100: 30, 200: 20})  # Both runs start with the same video.
@@ -104,7 +104,7 @@ def test_each_training_run_has_its_own_curve() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("in_process", "workdir")
+@pytest.mark.usefixtures("in_process", "workdir", "without_figures")
 def test_training_runs_are_told_apart_by_their_videos_and_not_by_their_names() -> None:
     first = log_noise("a/train", {100: 30, 200: 20})
     log_noise("earlier_copy", {100: 30})
@@ -115,17 +115,18 @@ def test_training_runs_are_told_apart_by_their_videos_and_not_by_their_names() -
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("in_process", "workdir")
-def test_a_resumed_training_run_is_one_curve_with_the_names_of_its_folders() -> None:
+def test_a_resumed_training_run_is_one_curve_with_the_names_of_its_folders(request) -> None:
     start = log_noise("start", {100: 50, 200: 40})
     resumed = log_noise("resumed", {1000: 10})
     assert read_curves("resumed", "start", bundle="both.zip") == {"start + resumed": start + resumed}
     assert "start + resumed" in Path("page/figures/training.svg").read_text("utf-8")
+    request.getfixturevalue("without_figures")
     assert read_curves("both.zip") == {"start + resumed": start + resumed}
     assert read_curves("both.zip", methods="step 100,step 200") == {"": start}
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("in_process", "workdir", "blank_figures")
+@pytest.mark.usefixtures("in_process", "workdir", "without_figures")
 def test_the_rows_of_a_joined_curve_name_their_own_folders(capsys: pytest.CaptureFixture[str]) -> None:
     runs = {"start": log_noise("start", {100: 50, 200: 40}), "resumed": log_noise("resumed", {1000: 10})}
     assert read_curves("start", column="folder") == {"start": runs["start"]}

@@ -113,7 +113,7 @@ def test_every_interface_gives_a_video_the_same_time_and_cause(folder, in_memory
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures", "without_previews")
+@pytest.mark.usefixtures("without_figures", "without_previews")
 def test_every_interface_gives_a_model_the_same_mean(folder, in_memory):
     times = [scores[NAME].value for scores in in_memory.values()]
     assert max(times) > SHORT / FPS

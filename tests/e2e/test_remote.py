@@ -118,7 +118,7 @@ def test_a_run_in_a_bucket_equals_a_run_in_a_folder(
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_the_report_of_a_bucket_is_written_beside_the_run(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
     remote_url = f"{bucket}/run"
     lay_start(remote_url)

@@ -196,7 +196,7 @@ def test_a_second_report_downloads_no_video_and_removes_only_its_own_files(serve
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_a_report_keeps_the_users_objects_even_if_its_upload_fails(server, bench):
     def read_report():
         server.files.invalidate_cache()

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from bench.store.store import Store
+from tests.support.fork_server import FORKING_BENCH
 from tests.support.shared_gpus import create_machine, list_waits
 from tests.support.stores import write_flat_video
 
@@ -87,7 +88,8 @@ def run_on_machine(folder: Path, phases: dict[int, list[str]], *arguments: str) 
 
 
 def run_bench(folder: Path, phases: dict[int, list[str]], line: str) -> list[tuple[int, str]]:
-    return run_on_machine(folder, phases, "-m", "bench", *line.split(), "--out", "out")
+    """Run a command whose processes share their imports, because each retry would import PyTorch again."""
+    return run_on_machine(folder, phases, *FORKING_BENCH, *line.split(), "--out", "out")
 
 
 def read_results(folder: Path) -> dict[str, tuple[str, str, float | None]]:

@@ -1,6 +1,6 @@
 """No useless version of a model wins or passes the gate, on synthetic and on real videos.
 
-Each test has two cases of eight videos: all synthetic, and half real. The second needs the data folder.
+Each test has eight videos, of which four are real. Without the data folder, all are synthetic.
 """
 
 import re
@@ -53,12 +53,12 @@ USELESS_VERSIONS = [
 """Each version, with its fault in the words of the gate and as a pattern for the scorecard."""
 
 
-@pytest.fixture(params=[(), REAL_VIDEOS], ids=["synthetic", "half real"])
-def origins(request):
+@pytest.fixture
+def origins():
     """For each prompt, the path of a real video or the seed of a synthetic one."""
-    paths = [SHARED_DATA / "real" / "videos" / path for path in request.param]
+    paths = [SHARED_DATA / "real" / "videos" / path for path in REAL_VIDEOS]
     if not all(path.exists() for path in paths):
-        pytest.skip("the real videos are not bundled: see tests/golden/README.md")
+        paths = []
     return (*paths, *range(len(paths), len(PROMPTS)))
 
 

@@ -43,12 +43,15 @@ FAST_SETTINGS: dict[str, dict[str, Any]] = {"opensora_plan": {"num_frames": 13}}
 PAPER = load_profile("paper").methods
 PAPER_MODELS = [name for name in PAPER if not name.startswith("streaming_t2v_") and not PAPER[name].is_preset]
 ABLATIONS = find_plugins().choose_methods("ablations")
+RETRIED_IN_CI = ("cogvideox_5b_i2v", "minimax_h3", "sana_video_2b", "wan22_ti2v_5b")
 
 
-def list_reachable_offloads(name: str) -> tuple[str, ...]:
-    """Return a preset's own `offload` option, and those that retries can reach."""
+def list_offload_cases(name: str) -> list[Any]:
+    """Return a preset's own `offload` option and those that retries can reach. CI runs only some of the latter."""
     options = list_supported_offloads(SECTIONS[name]["pipeline"])
-    return options[options.index(SECTIONS[name].get("offload", "none")) :]
+    own, *retries = options[options.index(SECTIONS[name].get("offload", "none")) :]
+    marks = () if name in RETRIED_IN_CI else pytest.mark.by_hand
+    return [(name, own), *(pytest.param(name, offload, marks=marks) for offload in retries)]
 
 
 @pytest.mark.parametrize(
@@ -89,9 +92,7 @@ def preset_videos() -> dict[str, np.ndarray]:
     return {}
 
 
-@pytest.mark.parametrize(
-    ("name", "offload"), [(name, offload) for name in TINY for offload in list_reachable_offloads(name)]
-)
+@pytest.mark.parametrize(("name", "offload"), [case for name in TINY for case in list_offload_cases(name)])
 def test_diffusers_preset_generates_on_a_gpu(
     name: str, offload: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, preset_videos: dict[str, np.ndarray]
 ) -> None:

@@ -31,13 +31,18 @@ NEWEST, *_, OLDEST = (
 )
 WITH_BUNDLE = [path for path in RELEASES if (path / "bundle.zip").is_file()]
 
-pytestmark = pytest.mark.usefixtures("blank_figures")
+WITH_FIGURES = (OLDEST, SAMPLES_FOLDER / "56d0f12", NEWEST)
+"""The first release of each format, and the latest. Figures take half of a report's time."""
+
+pytestmark = pytest.mark.usefixtures("blank_figures", "shared_imports")
 
 
 @pytest.fixture(params=slow_except(RELEASES, OLDEST, NEWEST), ids=lambda path: path.name)
 def sample(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Return a working copy of a release's sample, with its plugins at the paths listed in run.json."""
-    folder = tmp_path / "sample"
+    if request.param not in WITH_FIGURES:
+        request.getfixturevalue("without_figures")
+    folder = tmp_path / request.param.name
     shutil.copytree(request.param, folder)
     for file in folder.glob("*/run.json"):
         info = json.loads(file.read_text())
@@ -67,8 +72,9 @@ def test_run_opens_with_its_original_numbers(sample: Path) -> None:
     for name, *columns in map(str.split, (sample / "tables.txt").read_text().splitlines()):
         if name not in ("table1.md", "table1.tex"):  # Up to 0.24.0, a report without Table 1 had them too.
             assert [column for column in columns if column not in tables[name]] == [], name
-    pictures = {"curve-scuts.pdf", "contact-drift.png", "contact-still.png", "together.png"}
-    assert pictures <= {path.name for path in (sample / "run/report/figures").iterdir()}
+    if SAMPLES_FOLDER / sample.name in WITH_FIGURES:
+        pictures = {"curve-scuts.pdf", "contact-drift.png", "contact-still.png", "together.png"}
+        assert pictures <= {path.name for path in (sample / "run/report/figures").iterdir()}
 
 
 def test_repeating_the_command_generates_no_video(sample: Path) -> None:
@@ -77,7 +83,6 @@ def test_repeating_the_command_generates_no_video(sample: Path) -> None:
     assert "2 videos to generate" in bench(*COMMANDS["run"], "--dry-run", "--redo", "all").output
 
 
-@pytest.mark.usefixtures("blank_figures")
 def test_scores_open_with_their_original_numbers(sample: Path) -> None:
     before = sorted(path.name for path in (sample / "scores").iterdir())
     then = json.loads((sample / "scores.json").read_text())
@@ -149,7 +154,6 @@ def test_workers_do_not_bring_back_the_replaced_scores(sample: Path) -> None:
     assert open_store("scores").info().cells == tuple(f"{record.method}/{record.key}" for record in rescored)
 
 
-@pytest.mark.usefixtures("blank_figures")
 @pytest.mark.parametrize("sample", slow_except(WITH_BUNDLE, NEWEST), indirect=True)
 def test_a_bundle_and_judgements_open(sample: Path) -> None:
     bench("report", "bundle.zip", "--out", "page")

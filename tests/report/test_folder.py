@@ -24,6 +24,7 @@ from bench.reporting.result_file_report import write_result_file_report
 from bench.store.report_list import FILE_LIST, list_report_files
 from bench.store.store import Store
 from tests.support.protocol_runs import NAMES, write_long_files
+from tests.support.tiers import by_hand_except
 
 pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
 
@@ -310,7 +311,8 @@ def change_as_user(rng, names, label):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.usefixtures("without_figures")
+@pytest.mark.parametrize("seed", by_hand_except(range(3), 0))
 def test_no_sequence_of_reports_edits_and_failures_loses_what_the_user_wrote(store, seed):
     rng = random.Random(seed)
     write_long_files("eval/base", NAMES)

@@ -9,7 +9,7 @@ import bench
 from bench.errors import ConfigError
 from tests.support.protocol_runs import write_long_files
 
-pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
+pytestmark = pytest.mark.usefixtures("workdir", "without_figures")
 
 PROFILE = "vbench-long-quality"
 

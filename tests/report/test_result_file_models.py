@@ -11,7 +11,7 @@ import bench
 from bench.errors import ConfigError
 from tests.support.protocol_runs import LEVELS, NAMES, write_long_files, write_unscored_run
 
-pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
+pytestmark = pytest.mark.usefixtures("workdir", "without_figures")
 
 COMMAND = "report --profile vbench-long-quality --out tables"
 GAINS = {"base": 0.0, "rival": 0.01, "ours": 0.02}

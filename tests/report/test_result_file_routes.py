@@ -12,7 +12,7 @@ import bench
 from bench.analysis.records.imported_scores import save_imports
 from tests.support.protocol_runs import LEVELS, NAMES, write_long_files, write_unscored_run
 
-pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
+pytestmark = pytest.mark.usefixtures("workdir", "without_figures")
 
 IMPORTS = ["base=eval/base", "ours=eval/ours"]
 LATER = ("dynamic_degree", "aesthetic_quality", "imaging_quality")

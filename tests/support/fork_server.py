@@ -17,6 +17,7 @@ import gc
 import importlib
 import multiprocessing.util
 import os
+import runpy
 import signal
 import subprocess
 import sys
@@ -29,11 +30,18 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import NamedTuple
 
+from bench._system.garbage_collection import creating_long_lived_objects
 from bench.config.catalog import find_plugins
 from bench.config.environment import SAFE_PATH_MARKER, SAFE_PATH_VARIABLE
 from bench.execution import method_process
 
 PRELOADED = ("bench.execution.executors.processes", "av", "cv2", "psutil", "PIL.Image")
+
+NETWORK_LIBRARIES = ("diffusers.models.unets", "diffusers.pipelines.pipeline_utils", "transformers.modeling_utils")
+"""The toy models spend most of their first video on these imports."""
+
+FORKING_BENCH = ("-c", f"import {__name__}; {__name__}.run_command()")
+"""Python's arguments in place of `-m bench`, for a command in a subprocess that gets a server of its own."""
 
 PR_SET_CHILD_SUBREAPER = 36
 """The option of `prctl` with which a process becomes the parent of its orphaned descendants."""
@@ -126,10 +134,10 @@ def _adopt_orphans():
 
 
 @contextmanager
-def start_server():
-    """Yield the client of a new server, which also exits if this process dies."""
+def start_server(libraries=()):
+    """Yield the client of a new server, which also imports `libraries`. It exits if this process dies."""
     ours, theirs = Pipe()
-    program = f"import {__name__}; {__name__}.main({theirs.fileno()})"
+    program = f"import {__name__}; {__name__}.main({theirs.fileno()}, {libraries})"
     with theirs:
         server = subprocess.Popen(
             [sys.executable, "-P", "-c", program],
@@ -144,26 +152,49 @@ def start_server():
             server.kill()  # A forked copy of this process may keep the connection open.
 
 
+def run_command():
+    """The program of `FORKING_BENCH`."""
+    sys.path[0] = str(Path.cwd())  # as with `-m`
+    if sys.platform == "linux":
+        _preload()
+        _fork_server()
+    runpy.run_module("bench", run_name="__main__", alter_sys=True)
+
+
 # -- in the server -----------------------------------------------------------------------------------------------------
 
 
-def main(descriptor):
-    for name in PRELOADED:
-        importlib.import_module(name)
-    find_plugins(user_methods=False)  # imports the built-in methods and metrics
+def main(descriptor, libraries):
+    _preload(libraries)
+    _run_requests(Connection(descriptor))
+
+
+def _preload(libraries=()):
+    with creating_long_lived_objects():
+        for name in (*PRELOADED, *libraries):
+            importlib.import_module(name)
+        find_plugins(user_methods=False)  # imports the built-in methods and metrics
     gc.freeze()
-    request = _serve(Connection(descriptor))
+
+
+def _run_requests(connection):
+    request = _serve(connection)
     if WORKER_FLAG in request.argv:  # A worker needs a server of its own to become the parent of its methods.
-        ours, theirs = Pipe()
-        if os.fork():
-            theirs.close()
-            ForkClient(ours).install(setattr)
-        else:
-            ours.close()
-            for number in set(request.descriptors) - {1, 2}:
-                os.close(number)
-            request = _serve(theirs)
+        _fork_server(unused_descriptors=set(request.descriptors) - {1, 2})
     _run_program(request)
+    sys.exit()
+
+
+def _fork_server(unused_descriptors=()):
+    """Start later processes through a copy of this one."""
+    ours, theirs = Pipe()
+    if not os.fork():
+        ours.close()
+        for number in unused_descriptors:
+            os.close(number)
+        _run_requests(theirs)
+    theirs.close()
+    ForkClient(ours).install(setattr)
 
 
 def _serve(connection):

@@ -13,6 +13,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 FOLDER_VARIABLE = "SHARED_GPUS"
+REPOSITORY = Path(__file__).parents[2]
 
 ERRORS = {
     "full": "CUDA error: out of memory",
@@ -34,7 +35,7 @@ def create_machine(folder: Path, phases: Mapping[int, Sequence[str]]) -> dict[st
         FOLDER_VARIABLE: str(folder),
         "CUDA_VISIBLE_DEVICES": ",".join(map(str, range(len(phases[0])))),
         "PATH": f"{folder}{os.pathsep}{os.environ['PATH']}",
-        "PYTHONPATH": os.pathsep.join(filter(None, [str(folder), os.environ.get("PYTHONPATH")])),
+        "PYTHONPATH": os.pathsep.join(filter(None, [str(folder), str(REPOSITORY), os.environ.get("PYTHONPATH")])),
     }
 
 
@@ -49,8 +50,10 @@ def install() -> None:
 
     folder = Path(os.environ[FOLDER_VARIABLE])
     phases = {int(start): states for start, states in json.loads((folder / "phases.json").read_text()).items()}
-    visible = list(map(int, os.environ["CUDA_VISIBLE_DEVICES"].split(",")))
     process = SimpleNamespace(current=0, contexts=set())
+
+    def list_visible() -> list[int]:
+        return list(map(int, os.environ["CUDA_VISIBLE_DEVICES"].split(",")))  # A forked process has its own.
 
     def find_index(device: object = None) -> int:
         index = device if device is None or isinstance(device, int) else torch.device(device).index
@@ -61,10 +64,11 @@ def install() -> None:
         is_check = sys._getframe(1).f_globals["__name__"].startswith("bench.")
         if is_check and index in process.contexts:  # Another job does not take a context away.
             return
+        gpu = list_visible()[index]
         successes = sum(state == "free" for _, state in list_waits(folder))
-        state = phases[max(start for start in phases if start <= successes)][visible[index]]
+        state = phases[max(start for start in phases if start <= successes)][gpu]
         with (folder / "waits.txt").open("a") as log:
-            print(visible[index], state, file=log)
+            print(gpu, state, file=log)
         if state in ERRORS:
             raise RuntimeError(ERRORS[state])
         process.contexts.add(index)
@@ -75,7 +79,7 @@ def install() -> None:
 
     cuda = torch.cuda
     cuda.is_available = torch.backends.cuda.is_built = lambda: True
-    cuda.device_count = lambda: len(visible)
+    cuda.device_count = lambda: len(list_visible())
     cuda.get_arch_list = lambda: ["sm_80"]
     cuda.is_initialized = lambda: bool(process.contexts)
     cuda.current_device = lambda: process.current
@@ -86,5 +90,5 @@ def install() -> None:
         setattr(cuda, name, lambda *_: None)
     cuda.memory_reserved = cuda.memory_allocated = cuda.max_memory_allocated = lambda device=None: 0
     cuda.get_device_properties = lambda device=None: SimpleNamespace(
-        name="Imitated", total_memory=80 << 30, major=8, minor=0, uuid=visible[find_index(device)]
+        name="Imitated", total_memory=80 << 30, major=8, minor=0, uuid=list_visible()[find_index(device)]
     )

@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 import torch
 
+from metrics.ops.cuda import convolution
 from tests.support.fake_cuda import unwrap
 
 KERNELS = "metrics.ops.cuda.kernels"
@@ -55,6 +56,9 @@ def interpreted_kernels() -> Iterator[list[str]]:
         patch(interpreter.GridExecutor, "__call__", launch_with_bounds)
         patch(builder, "create_masked_load", check_addresses(builder.create_masked_load, 0))
         patch(builder, "create_masked_store", check_addresses(builder.create_masked_store, 1))
+        patch(convolution, "REPAIR_BLOCKS", 2)  # They run one after another here, and any number covers all tiles.
+        # These checks take a quarter of the time, and their result is used only in Triton's debug mode.
+        patch(interpreter.interpreter_builder, "options", interpreter.InterpreterOptions(sanitize_overflow=False))
         patch(torch.cuda, "_exchange_device", lambda index: -1)
         patch(torch.cuda, "_maybe_exchange_device", lambda index: -1)
         # Each call of a helper would patch the language again, which is slow, and would never be undone.

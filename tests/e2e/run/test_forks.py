@@ -79,6 +79,7 @@ def test_a_fork_runs_its_own_code_and_an_edit_takes_effect(layout, capsys):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_a_fork_comes_before_the_baseline_in_the_working_directory_and_on_the_path(monkeypatch):
     write_forks()
     monkeypatch.chdir("base")
@@ -139,6 +140,7 @@ def test_a_method_and_two_metrics_have_modules_of_the_same_name():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("package", ["lab", "metrics", "lab.v2"])
+@pytest.mark.usefixtures("shared_imports")
 def test_relative_imports_in_a_package(package):
     for name, level in LEVELS.items():
         plugin = define_method(name, "level = LEVEL", "from ..constants import LEVEL")

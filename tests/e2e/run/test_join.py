@@ -25,7 +25,7 @@ from tests.conftest import REPOSITORY
 from tests.support.quick_runs import QuickRuns
 from tests.support.tiers import slow_except
 
-pytestmark = pytest.mark.usefixtures("workdir", "shared_imports", "blank_figures")
+pytestmark = pytest.mark.usefixtures("workdir", "shared_imports", "without_figures")
 
 TABLE = "run --frames 20 --executor serial --set video.height=32 --set video.width=32 --quiet --out theirs"
 JOIN = "run --methods still --join theirs.zip --executor serial --quiet --out mine"
@@ -66,7 +66,11 @@ def share(run, monkeypatch):
     """Return a function that writes `theirs` and `theirs.zip`. Afterward, no first chunk can be generated."""
 
     def write_table(options=""):
-        run(f"{TABLE} --methods pan --prompts 2 --seeds 3 --metrics scuts,collapse {options}")
+        command = f"{TABLE} --methods pan --prompts 2 --seeds 3 --metrics scuts,collapse"
+        if "--plugin" in options:  # The real model would draw the first chunks, in a process without the stand-in.
+            run(f"{command} --out drawn")
+            shutil.copytree("drawn/starts", "theirs/starts")
+        run(f"{command} {options}")
         publish("theirs", 1, Path("theirs.zip"))
         monkeypatch.delattr(FirstChunk, "draw")
 

@@ -136,6 +136,7 @@ def test_idle_methods_give_up_their_process_if_memory_is_short(monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_a_method_may_change_its_own_settings(monkeypatch):
     monkeypatch.setattr("bench.execution.runners.available_memory", lambda: 0)  # Each video gets a new process.
     fields = "options: dict = dataclasses.field(default_factory=lambda: {'level': 100})"
@@ -146,6 +147,7 @@ def test_a_method_may_change_its_own_settings(monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
 def test_a_setting_may_have_a_type_that_the_plugin_defines():
     top = "import collections, enum\nMode = enum.StrEnum('Mode', 'fast slow')\n"
     top += "Size = collections.namedtuple('Size', 'rows columns')\n"
@@ -285,6 +287,7 @@ READ_WEIGHTS = "level = int(resolve_weights('hub:owner/model/model.pt', self.wei
     ],
     ids=["run", "method", "setting", "the repository's own file"],
 )
+@pytest.mark.usefixtures("shared_imports")
 def test_a_relative_path_is_found_after_chdir(when, setting, value, body, level):
     top = "import os\nfrom generators.weights import resolve_weights\n" + "os.chdir(HERE)\n" * (when == "import")
     body = "os.chdir(HERE); " * (when == "generate") + body

@@ -57,6 +57,7 @@ def test_the_plan_has_the_warnings_that_need_no_video(run_command, options, warn
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_network_imports")
 def test_the_plan_and_the_table_name_a_plugins_frame_rate(run_command):
     Path("hold.py").write_text(PLUGIN.format(frame="last"))
     command = f"{TINY} --plugin hold.py --methods hold"

@@ -339,7 +339,7 @@ def test_a_new_version_of_a_metric_is_scored_again_on_the_same_videos(here: Path
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 @pytest.mark.usefixtures("shared_imports")
 def test_another_list_of_prompts_in_the_same_folder_adds_to_the_means(here: Path) -> None:
     for texts in ("A\nB\nC\nD\n", "B\nC\nD\nE\n"):

@@ -105,7 +105,7 @@ def test_a_conversion_is_named_once_with_options_that_avoid_it(run, settings):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_the_report_repeats_the_note_also_from_a_bundle(run, capsys):
     write_profile(CLIP, video=SQUARE, settings=STATED)
     assert CROPPED in run("").out

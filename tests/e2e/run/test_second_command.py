@@ -236,7 +236,7 @@ def test_compare_gives_a_command_that_pairs_the_hidden_videos(capsys):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_the_report_and_its_page_give_a_command_that_includes_every_video(capsys):
     run()
     run_as_earlier_release("--frames 12 --seeds 1")
@@ -250,7 +250,7 @@ def test_the_report_and_its_page_give_a_command_that_includes_every_video(capsys
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_a_bundle_counts_the_hidden_videos_without_the_path_of_their_folder(capsys):
     run(out="ada_lovelace/out")
     run("--set methods.truth.chunk=4", out="ada_lovelace/out")

@@ -102,7 +102,7 @@ def test_one_command_sweeps_a_plugin():
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_earlier_row_shows_its_value_once_it_has_a_sibling_also_in_a_bundle():
     run("--methods truth")
     assert titles("out") == {"Rendered truth"}
@@ -131,7 +131,7 @@ CHECKPOINT_PLUGIN = PLUGIN.replace("level: int = 10", "level: int = 10\n    chec
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_checkpoints_with_one_file_name_get_a_row_and_a_title_each():
     """The commands replace each other, so the first two checkpoints are hidden videos."""
     Path("gray.py").write_text(CHECKPOINT_PLUGIN)

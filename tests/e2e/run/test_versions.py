@@ -105,7 +105,7 @@ def test_records_without_fingerprints_merge_as_before():
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_a_bundle_keeps_the_versions_apart_without_local_paths(tmp_path):
     for out, level in (("a", 100), ("b", 200)):
         train(level, "private/last.ckpt")

@@ -32,7 +32,7 @@ def test_an_added_metric_gets_the_same_settings_as_in_a_new_folder(tmp_path, mon
     assert extended.query("metric == 'mawe'").value.item() == new.query("metric == 'mawe'").value.item()
 
 
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_report_names_a_corrected_direction_with_the_command_that_stores_it(workdir, run_command):
     with VideoWriter(Path("a.mkv"), 8.0) as video:
         video.write(np.full((3, 32, 32, 3), 100, np.uint8))

@@ -114,7 +114,7 @@ def test_dry_run_shows_all_prompts(workdir: Path, capsys: pytest.CaptureFixture[
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_corrected_prompt_list_recomputes_only_the_changed_prompt(workdir: Path) -> None:
     first = score("a.mkv", "b.mkv", "--prompts", prompts("p.txt", "a cta\na dog\n"))
     second = score("a.mkv", "b.mkv", "--prompts", prompts("p.txt", "a cat\na dog\n"))
@@ -169,7 +169,7 @@ def test_manifest_sets_frame_rates_and_scoring_prompts(workdir: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_report_shows_the_generation_and_scoring_prompts(workdir: Path) -> None:
     score(
         "a.mkv", "b.mkv", "--prompts", prompts("p.jsonl", {"prompt": "a cat at great length", "score_prompt": "a cat"})

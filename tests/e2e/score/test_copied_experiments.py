@@ -110,7 +110,7 @@ def test_the_gate_refuses_a_former_name_that_compares_videos_with_themselves():
     assert "also fits" not in str(deliberate.notes)
 
 
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_two_versions_have_the_same_rows_and_keys_in_any_order_and_in_a_bundle():
     branch([1, 2], [1, 3])
     score_levels("exp2", "exp2/ours")
@@ -195,7 +195,7 @@ def test_an_added_file_that_shifts_the_seeds_is_no_new_version():
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 @pytest.mark.parametrize("command", ["report two/out --accept-changes", "score --metrics exposure --out two/out"])
 def test_commands_say_that_the_scores_belong_to_the_old_videos(command, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)

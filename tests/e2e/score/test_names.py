@@ -71,7 +71,7 @@ def test_name_with_line_breaks_and_control_characters_prints_on_one_line(here: P
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_videos_without_prompts_can_be_told_apart_in_the_tables(here: Path) -> None:
     with VideoWriter(Path("c.mkv"), 8.0) as video:
         video.write(np.full((6, 32, 32, 3), 50, np.uint8))

@@ -13,7 +13,7 @@ from tests.support.commands import call
 from tests.support.reports import make_report
 from tests.support.tiny_grid import BRIGHTNESS
 
-pytestmark = [pytest.mark.usefixtures("blank_figures", "shared_imports"), pytest.mark.slow]
+pytestmark = [pytest.mark.usefixtures("without_figures", "shared_imports"), pytest.mark.slow]
 
 SMALL = """
 extends = "mini"

@@ -21,6 +21,7 @@ from bench.store.store import Store
 from tests.e2e.score.scoring import get_brightness, score
 from tests.support.repositories import define_method, define_metric, get_means, run, write
 from tests.support.stores import SCORES_FOLDER
+from tests.support.tiers import by_hand_except
 from tests.support.video_files import write_gray_videos
 
 pytestmark = pytest.mark.usefixtures("here", "shared_imports")
@@ -179,7 +180,7 @@ class Project:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, 6, 11, 16, 23])
+@pytest.mark.parametrize("seed", by_hand_except([0, 6, 11, 16, 23], 16, 23))
 def test_no_stored_score_becomes_unreachable(seed):
     project = Project(seed)
     for _ in range(12):
@@ -234,7 +235,7 @@ class Lab:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", by_hand_except(range(2), 0))
 def test_every_number_is_that_of_a_fresh_run_or_the_command_is_refused(seed, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path])
     lab = Lab(seed)

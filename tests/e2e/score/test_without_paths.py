@@ -157,7 +157,7 @@ def test_options_that_need_paths_are_not_ignored(score, option):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_a_bundle_is_rejected(score):
     score("a --metrics scuts")
     bench.report("out", bundle="out.zip", compact=True)

@@ -19,11 +19,12 @@ from metrics.features.transnet import resize_frame
 from metrics.scoring import VideoScorer
 from tests.conftest import golden, shared_data
 from tests.parity.clips import clip_path
+from tests.support.tiers import by_hand_except
 
 REFERENCES = json.loads(golden("quality", "transnet.json", bundled=False).read_text(encoding="utf-8"))
 SCENES = json.loads(golden("quality", "transnet_scenes.json", bundled=False).read_text(encoding="utf-8"))
 CLIPS = [
-    pytest.param(name, marks=pytest.mark.slow if facts["frames"] >= 150 else ())
+    name
     for name, facts in REFERENCES.items()
     if not name.startswith("_") and (facts["frames"] < 50 or facts["cuts_at_0_1"])
 ]
@@ -69,7 +70,7 @@ def rgb24(path, chunk=7):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", CLIPS)
+@pytest.mark.parametrize("name", by_hand_except(CLIPS, "genlvideo_car_isolated_32f.gif", "cut_edges", "long_sink"))
 def test_probabilities_cuts_and_shots(metric, expected, name):
     reference = REFERENCES[name]
     scorer, digest = VideoScorer({"tcuts": metric}, "", 10.0), hashlib.sha256()

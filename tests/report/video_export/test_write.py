@@ -148,6 +148,7 @@ def test_a_bundle_and_scored_videos_are_refused(store, run_command):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("shared_network_imports")
 def test_scoring_a_lossless_export_gives_the_same_table(run_command):
     Path("scroll.py").write_text(PLUGIN)
     options = "--profile mini --metrics flickering,scuts,seams --executor serial"

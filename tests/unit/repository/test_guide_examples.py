@@ -127,7 +127,7 @@ def test_readme_and_troubleshooting() -> None:
     assert "all intact" in follow("docs/troubleshooting.md")
 
 
-@pytest.mark.usefixtures("shared_imports")
+@pytest.mark.usefixtures("shared_network_imports")
 def test_add_a_method(run_command) -> None:
     page = "docs/guides/add-a-method.md"
     assert "5 of 5 checks passed" in follow(page, skip="bench (report|compare)")
@@ -149,7 +149,7 @@ def test_add_a_method(run_command) -> None:
     assert "MAWE" in comparison
 
 
-@pytest.mark.usefixtures("shared_imports")
+@pytest.mark.usefixtures("shared_imports", "without_figures")
 def test_a_method_and_its_variants_join_a_table(run_command) -> None:
     page = "docs/guides/add-a-method.md"
     follow(page, skip="bench (report|compare)")
@@ -190,6 +190,7 @@ def test_compare_with_reference() -> None:
     assert "FAILS" in output
 
 
+@pytest.mark.usefixtures("without_figures")
 def test_human_evaluation() -> None:
     write_models("videos/base", "videos/ours")
     follow("docs/guides/human-evaluation.md", skip="bench judge")
@@ -244,6 +245,7 @@ def test_paper_table_from_one_folder_for_all_models() -> None:
     assert read_imaging_scores("table-by-path") == expected
 
 
+@pytest.mark.usefixtures("without_figures")
 @pytest.mark.parametrize(
     ("selection", "out"), [(r"\{seconds\}", "table-by-length"), ("results/[36]0s", "table-checked")]
 )

@@ -5,7 +5,6 @@ import multiprocessing
 import os
 import shutil
 import signal
-import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -24,6 +23,7 @@ from generators.weights.checkpoint_conversion import convert_once, find_or_conve
 from generators.weights.publishing import FILE_LIST, remove_abandoned_drafts
 from tests.mock_hub.checkpoints import lvdm_name
 from tests.support.models.tiny_networks import tiny_unet
+from tests.support.slow_conversion import convert_and_read, convert_slowly
 
 
 @pytest.fixture
@@ -33,21 +33,8 @@ def official_checkpoint(tmp_path: Path) -> Path:
     return file
 
 
-def convert_slowly(file: Path, folder: Path) -> None:
-    """Convert slowly, and leave a marker file next to the checkpoint."""
-    (file.parent / f"began-{os.getpid()}").touch()
-    (folder / "unet").mkdir()
-    time.sleep(0.3)
-    (folder / "unet" / "config.json").write_bytes(file.read_bytes())
-
-
 def fail_if_called(file: Path, folder: Path) -> None:
     raise AssertionError("converted twice")
-
-
-def convert_and_read(file, weights_dir, together):
-    together.wait(180)  # The imports take much longer than the conversion.
-    assert (convert_once(file, weights_dir, convert_slowly) / "unet" / "config.json").read_bytes() == b"released"
 
 
 @pytest.mark.slow

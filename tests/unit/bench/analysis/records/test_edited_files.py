@@ -93,7 +93,7 @@ def test_models_around_an_edit_are_not_tested(file):
     assert bench.compare("out:ours", "out:base", accept_changes=True).passed
 
 
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_the_finding_holds_after_a_move_and_in_a_bundle():
     run("base")
     shutil.copytree(".", "../moved")

@@ -294,7 +294,7 @@ def test_only_measured_scores_have_the_caveats_of_our_metrics(tmp_path, profile,
     assert deviation.lower().startswith("ours: ")
 
 
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_an_imported_column_is_not_defined_as_our_metric(store, tmp_path):
     file = write_long(tmp_path / "a.json", dict.fromkeys(NAMES, (0.9,)), "background_consistency")
     page = write_report(store, options=ReportOptions(imports=[file])).read_text(encoding="utf-8")

@@ -326,7 +326,7 @@ def test_a_corrupt_stored_review_is_reported(study):
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 def test_the_review_of_a_large_report_reaches_every_output_and_a_bundle(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr("bench.report_content.sections.preview_selection.PREVIEW_PIXELS", 0)
     info, records = stability_run({"alpha": [CLEAN] * 3, "beta": [CLEAN, CLEAN, stability_scores(4.0)]})

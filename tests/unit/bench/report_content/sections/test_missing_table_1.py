@@ -33,7 +33,7 @@ def test_a_reference_is_named_as_the_reason():
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("blank_figures")
+@pytest.mark.usefixtures("without_figures")
 @pytest.mark.parametrize(
     ("options", "selection", "code"),
     [

@@ -10,28 +10,41 @@ from metrics.flow.raft import RAFT_MINI, build_raft
 from metrics.flow.raft_network import RaftNetwork
 from metrics.motion.mawe import Mawe
 from metrics.ops import backends
+from metrics.ops.cuda import convolution
 from metrics.ops.cuda.convolution import SplitConvolution
 from metrics.ops.cuda.correlation import CorrelationPyramid
 from metrics.runtime.precision import inference
 from tests.support.fake_cuda import simulated_gpu
 from tests.support.moving_texture import make_moving_frames
 from tests.support.small_metrics import RAFT
+from tests.support.tiers import by_hand_except
 from tests.support.triton_interpreter import interpreted_kernels
 
 triton = pytest.importorskip("triton")
 
 MAX_SHARED_BYTES = {80: 163 * 1024, 90: 227 * 1024, 100: 227 * 1024}
+COMPILATIONS = [(80, (2, 256)), (90, (32, 256)), (100, (64, 256)), (80, (32, 64)), (90, (2, 64)), (100, (2, 32))]
+"""Compute capabilities, with numbers of outputs that select tiles. The first three cover every tile."""
 
 
 def create_flag():
     return torch.zeros(1, dtype=torch.int32)
 
 
+@pytest.fixture
+def long_tiles(monkeypatch):
+    """Give each tile more pixels, because the interpreter's time grows with their number. Layer tests use real ones."""
+    choose_tile = convolution.choose_tile
+    monkeypatch.setattr(convolution, "choose_tile", lambda outputs: choose_tile(outputs)._replace(pixels=1024))
+    monkeypatch.setattr(convolution, "SPLIT_PIXELS", 1024)
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("capability", MAX_SHARED_BYTES)
-def test_the_kernels_compile_and_use_tensor_cores(capability, monkeypatch, tmp_path):
+@pytest.mark.parametrize("compilation", by_hand_except(COMPILATIONS, *COMPILATIONS[:3]))
+def test_the_kernels_compile_and_use_tensor_cores(compilation, monkeypatch, tmp_path):
     from triton.backends.compiler import GPUTarget
 
+    capability, output_counts = compilation
     driver = SimpleNamespace(
         get_current_device=lambda: f"sm_{capability}",
         get_current_stream=lambda device: 0,
@@ -43,7 +56,7 @@ def test_the_kernels_compile_and_use_tensor_cores(capability, monkeypatch, tmp_p
     monkeypatch.setattr(
         triton.JITFunction, "run", lambda *args, **options: compiled.append(run(*args, **options | {"warmup": True}))
     )
-    for outputs in (2, 32, 64, 128, 256):
+    for outputs in output_counts:
         for channels, taps in ((3, 7), (64, 1), (64, 3)):
             layer = SplitConvolution(torch.ones(outputs, channels, taps, taps), None, 1, (3, 3), True, create_flag())
             layer(torch.ones(1, 8, 8, channels))
@@ -62,6 +75,7 @@ def test_the_interpreter_notices_an_access_beyond_a_tensor():
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("long_tiles")
 def test_rafts_flow_through_the_kernels_equals_torchvisions(capsys):
     torch.manual_seed(0)
     model = build_raft(RAFT_MINI).eval()
@@ -100,6 +114,7 @@ def test_convolutions_beyond_32_bit_offsets(taps):
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("long_tiles")
 def test_mawe_on_the_simulated_gpu_runs_through_the_kernels(monkeypatch, capsys):
     def score(device):
         metric = Mawe(flow="mini", flow_weights=RAFT, size=64, device=device)
