@@ -21,7 +21,7 @@ from tests.chaos.snapshots import leftover_files, snapshot_results
 from tests.support.commands import call
 from tests.support.tiny_grid import arguments, write_first_chunks, write_inputs
 
-pytestmark = [pytest.mark.chaos, pytest.mark.usefixtures("without_figures", "shared_imports"), pytest.mark.slow]
+pytestmark = [pytest.mark.chaos, pytest.mark.usefixtures("blank_figures", "shared_imports"), pytest.mark.slow]
 
 KINDS = {
     "run.json": "run.json",

@@ -20,7 +20,7 @@ from generators.api import InitialChunk
 from tests.support.commands import call
 from tests.support.tiny_grid import BRIGHTNESS, PROFILE, write_inputs
 
-pytestmark = pytest.mark.usefixtures("without_figures")
+pytestmark = pytest.mark.usefixtures("blank_figures")
 
 SHORT = PROFILE.replace("num_frames = 21", "num_frames = 12") + "[metrics.brightness]\ngain = 2.0\n"
 

@@ -25,7 +25,7 @@ from tests.conftest import REPOSITORY
 from tests.support.quick_runs import QuickRuns
 from tests.support.tiers import slow_except
 
-pytestmark = pytest.mark.usefixtures("workdir", "shared_imports", "without_figures")
+pytestmark = pytest.mark.usefixtures("workdir", "shared_imports", "blank_figures")
 
 TABLE = "run --frames 20 --executor serial --set video.height=32 --set video.width=32 --quiet --out theirs"
 JOIN = "run --methods still --join theirs.zip --executor serial --quiet --out mine"

@@ -72,7 +72,7 @@ def test_an_interrupted_repair_is_finished_by_the_same_command(bench, monkeypatc
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("without_figures")
+@pytest.mark.usefixtures("blank_figures")
 def test_the_plan_and_the_report_warn_of_mixed_videos(bench):
     mix_first_chunks(bench, "still")
     for command in (f"{STILL} --dry-run", "report out"):

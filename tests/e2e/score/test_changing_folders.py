@@ -104,7 +104,7 @@ def test_a_chosen_name_is_never_changed():
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("without_figures")
+@pytest.mark.usefixtures("blank_figures")
 def test_an_overwritten_video_is_named_by_report_and_score(capsys):
     score(write_folder("ours"))
     shutil.copy("a.mkv", "ours/1.mkv")
@@ -165,7 +165,7 @@ def test_compare_refuses_a_new_version_that_has_changed_since_scoring(is_same_si
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("without_figures")
+@pytest.mark.usefixtures("blank_figures")
 def test_the_commands_that_a_refused_report_prints_keep_prompts_seeds_and_options(run_command):
     def write_arrays(level):
         for number, name in enumerate("cab"):
@@ -198,7 +198,7 @@ def test_the_commands_that_a_refused_report_prints_keep_prompts_seeds_and_option
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("without_figures")
+@pytest.mark.usefixtures("blank_figures")
 @pytest.mark.parametrize("is_last_corrupt", [False, True])
 def test_a_report_on_several_steps_needs_the_latest(is_last_corrupt):
     for step in (1, 2, 3):
@@ -230,7 +230,7 @@ def test_a_model_with_changed_videos_is_not_ranked_outside_a_report(run_command)
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("without_figures")
+@pytest.mark.usefixtures("blank_figures")
 def test_judge_imports_answers_on_videos_that_have_changed(run_command):
     score_levels(".", write_gray_videos("a", [1]), write_gray_videos("b", [2]), prompts=["a gray wall"])
     first, second = (record.key for record in Store("results").records())
