@@ -70,6 +70,7 @@ KEY_PREFIX = re.compile(r"hf_|gh[opsur]_|r8_|sk-|github_pat_|glpat-|wandb_v1_|xo
 """Finds the places where `PREFIXED_KEY` can match, which is much faster than trying all places."""
 
 OPTION = re.compile(r"--?[A-Za-z][\w.-]*")
+"""An option in a program's arguments, such as `--api-key`."""
 
 URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)([^/\s@]+)@")
 

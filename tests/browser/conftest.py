@@ -173,7 +173,7 @@ def archives(study: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str,
 
 @pytest.fixture(params=by_hand_except(["file", "served"], "file"))
 def locate(request: pytest.FixtureRequest) -> Iterator[Callable[[Path], str]]:
-    """A function that returns the URL of a page. The test runs on files and, by hand, on a server."""
+    """A function that returns the URL of a page. CI runs the test on files, and on a server if it is `also_served`."""
     with ExitStack() as servers:
         yield Path.as_uri if request.param == "file" else lambda page: servers.enter_context(serve(page))
 

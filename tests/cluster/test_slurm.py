@@ -1,9 +1,11 @@
 """The guide's recipe for Table 1 on a real Slurm with two nodes, with toy models and one canceled job.
 
 The recipe runs without its download, on two prompts and three shards. In a folder and in a bucket, the videos, the
-scores and Table 1 must equal a serial run's. CI uses a folder, three models and 24 frames. The `by_hand` cases add the
-bucket, and all nine models with 32 frames. Both nodes share their locks and compute identical frames. The slow tier
-simulates the opposite: it interleaves three writers without locks whose frames differ, and kills them.
+scores and Table 1 must equal a serial run's. CI uses a folder, three models and 24 frames.
+`tox -e cluster -- -m by_hand` adds the bucket, and all nine models with 32 frames.
+
+Both nodes share their locks and compute identical frames. The slow tier simulates the opposite: it interleaves three
+writers without locks whose frames differ, and kills them.
 """
 
 import csv

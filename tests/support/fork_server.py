@@ -182,7 +182,7 @@ def _run_requests(connection):
     if WORKER_FLAG in request.argv:  # A worker needs a server of its own to become the parent of its methods.
         _fork_server(unused_descriptors=set(request.descriptors) - {1, 2})
     _run_program(request)
-    sys.exit()
+    sys.exit()  # A process from `_fork_server` must not return into the program of its parent.
 
 
 def _fork_server(unused_descriptors=()):
