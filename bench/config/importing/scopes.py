@@ -169,7 +169,7 @@ class ImportScope:
             if unseen[entry]:
                 unseen[entry] -= 1
             elif isinstance(entry, str):
-                added.insert(0, str(normalize_path(entry)))
+                added[:0] = map(str, _normalize_entries([entry]))
             if entry == standard_library:
                 added = prepended
         self.prepended = list(dict.fromkeys(prepended))
@@ -342,7 +342,15 @@ def _get_regular_parent(name: str) -> ModuleType | None:
 
 
 def _describe_search_path(scope: ImportScope) -> list[Path]:
-    return [*scope.folders, *scope.packages.values(), *map(normalize_path, _list_path_without_stubs(scope))]
+    return [*scope.folders, *scope.packages.values(), *_normalize_entries(_list_path_without_stubs(scope))]
+
+
+def _normalize_entries(entries: Sequence[str]) -> list[Path]:
+    """Return entries of `sys.path` as absolute paths. Without a working directory, relative entries are omitted."""
+    try:
+        return list(map(normalize_path, entries))
+    except FileNotFoundError:  # A plugin has deleted it. Python's imports then skip these entries too.
+        return [normalize_path(entry) for entry in entries if Path(entry).is_absolute()]
 
 
 def _list_path_without_stubs(scope: ImportScope) -> list[str]:
@@ -482,7 +490,7 @@ class _Process:
 
     def list_program_roots(self) -> list[Path]:
         """Return the folders in which the calling program finds local modules."""
-        return list(filter(is_local, map(normalize_path, self.list_program_path())))
+        return list(filter(is_local, _normalize_entries(self.list_program_path())))
 
     def lend_folders(self, folders: Sequence[Path]) -> None:
         """Keep the folders of a plugin on `sys.path` outside its scope."""

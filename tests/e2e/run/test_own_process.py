@@ -313,6 +313,21 @@ def test_a_metric_that_changes_the_directory_finds_its_file_and_leaves_the_resul
     assert not Path("scoring/out").exists()
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("shared_imports")
+@pytest.mark.parametrize("owner", ["program", "method"])
+def test_a_method_may_delete_its_working_folder_while_a_relative_folder_is_on_the_path(owner):
+    body = "os.chdir(folder := tempfile.mkdtemp()); os.rmdir(folder); from helper import level"
+    if owner == "program":
+        sys.path.insert(0, "")  # as with `python -c`, or in a notebook
+    else:
+        body = f"sys.path.append('.'); {body}"
+    # With the metric in the methods' file, this process starts them. A spawned worker would replace the empty entry.
+    plugin = define_method("a", body, "import os, tempfile\n") + define_method("b", "level = 50") + define_metric()
+    write({"scoring/level.py": plugin, "scoring/helper.py": "level = 100"})
+    assert get_means(run("a,b")) == {"a": 100, "b": 50}
+
+
 # -- spawned processes -------------------------------------------------------------------------------------------------
 
 SPAWN = """
