@@ -28,6 +28,7 @@ from hypothesis.internal.entropy import deterministic_PRNG
 from bench._system.garbage_collection import collect_less_often, keep_freed_memory
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.importing.scopes import list_plugin_folders
+from bench.identity import program_libraries
 from tests.support.commands import CommandRunner
 
 TESTS = Path(__file__).resolve().parent
@@ -43,6 +44,9 @@ BENCHMARK_CACHE = pytest.StashKey[Path]()
 
 DRIVER_WARNING_FILTER = "ignore:CUDA initialization:UserWarning"
 """PyTorch warns of an old or broken NVIDIA driver when a library asks for a GPU, even if all GPUs are hidden."""
+
+TEST_HARNESS = frozenset({"_pytest", "execnet", "pluggy", "pytest", "tests", "xdist"})
+"""The packages whose functions call a test, and the helpers."""
 
 # Use the same examples in every run, and do not fail because the machine is busy.
 hypothesis.settings.register_profile(
@@ -150,6 +154,18 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 def pytest_unconfigure() -> None:
     """Undo `gc.freeze()`. Otherwise libraries warn at exit about objects that were never collected."""
     gc.unfreeze()
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _hide_test_harness() -> Generator[None]:
+    """Let only the running test count as the user's program, and not pytest or the helpers.
+
+    The benchmark warns if its caller refers to a library and a plugin imports an unknown module. Whether a module is
+    unknown depends on the earlier tests.
+    """
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(program_libraries, "NOT_LIBRARIES", program_libraries.NOT_LIBRARIES | TEST_HARNESS)
+        yield
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from bench.execution.placement import place_plugins
+from bench.identity.program_libraries import list_libraries_at_risk
 from bench.planning.prepare import prepare_run
 from bench.planning.run_options import RunOptions
 from tests.support.repositories import define_method, define_metric, get_means, run, write
@@ -72,6 +73,10 @@ def test_a_dependency_of_the_benchmark_keeps_the_methods_apart_with_a_warning(ca
     assert "run outside this program, without any values that it has set in numpy." in capsys.readouterr().err
     place("raw,ema", "pair.py", "scoring/level.py", executor="processes")
     assert "warning" not in capsys.readouterr().err
+
+
+def test_only_the_test_file_counts_as_the_program_and_not_pytest_or_the_helpers():
+    assert list_libraries_at_risk({"an_unknown_library"}) == {"numpy"}
 
 
 RECORDINGS = {
