@@ -29,6 +29,7 @@ from bench._system.garbage_collection import collect_less_often, keep_freed_memo
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.importing.scopes import list_plugin_folders
 from bench.identity import program_libraries
+from tests.support import tiers
 from tests.support.commands import CommandRunner
 
 TESTS = Path(__file__).resolve().parent
@@ -38,6 +39,8 @@ SHARED_DATA = Path(os.environ.get("LONGVIDEO_TEST_DATA") or REPOSITORY.parent / 
 BYTES_PER_WORKER = 3 * 10**9
 MAX_WORKERS = 8
 """Each worker imports all tests, so more workers would gain little."""
+
+LONGEST_FILES = (TESTS / "e2e/test_ray.py", TESTS / "unit/repository")
 
 BENCHMARK_CACHE = pytest.StashKey[Path]()
 """The benchmark's folder in the isolated cache, where `fetch degradation` writes its marker."""
@@ -60,6 +63,10 @@ providers.is_local_module_file = lambda path: False
 # `gc.freeze()`, it would find none.
 with deterministic_PRNG():
     pass
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--part", choices=tiers.PARTS, help="select only the tests of CI's core, or of one of its parts")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -131,9 +138,20 @@ def _ignore_driver_warning(config: pytest.Config) -> None:
     os.environ["PYTHONWARNINGS"] = ",".join(filter(None, [os.environ.get("PYTHONWARNINGS"), DRIVER_WARNING_FILTER]))
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Run the slow tests of the manual first. At the end, they would keep one worker busy while the others wait."""
-    items.sort(key=lambda item: item.path.parent != TESTS / "unit" / "repository")
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """With `--part`, do not import the other parts' files. None leaves the decision to `--ignore`."""
+    part = config.getoption("part")
+    if part and collection_path.match("test_*.py") and part not in tiers.list_parts(collection_path):
+        return True
+    return None
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Apply `--part`, and start with the longest files. At the end, they would keep the other workers waiting."""
+    if part := config.getoption("part"):
+        config.hook.pytest_deselected(items=[item for item in items if tiers.find_part(item) != part])
+        items[:] = [item for item in items if tiers.find_part(item) == part]
+    items.sort(key=lambda item: not any(map(item.path.is_relative_to, LONGEST_FILES)))
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

@@ -4,18 +4,19 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_dispatch: # Start it before each release.
 
 permissions:
   contents: read
 
 jobs:
   full:
-    name: All tests on Linux
+    name: The core and one part on Linux, or every part if started manually
     runs-on: ubuntu-latest
     container:
       image: python:3.14-bookworm # Debian, which the install scripts need
       options: --privileged # The cluster tests create their own namespaces.
-    timeout-minutes: 90
+    timeout-minutes: ${{ github.event_name == 'workflow_dispatch' && 180 || 60 }}
     steps:
       - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -24,7 +25,9 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       # On the workspace's mount, uv links packages from its cache. Copying them would fill the runner's disk.
-      - run: UV_CACHE_DIR="$GITHUB_WORKSPACE/.tox/uv-cache" bash .ci/run
+      - run: UV_CACHE_DIR="$GITHUB_WORKSPACE/.tox/uv-cache" bash .ci/run $PARTS
+        env:
+          PARTS: ${{ github.event_name == 'workflow_dispatch' && 'all' || '' }}
 
   readme:
     name: The README's tests on ${{ matrix.os }} with Python ${{ matrix.python }}

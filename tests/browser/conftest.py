@@ -30,7 +30,6 @@ from metrics.api import MetricInfo
 from tests.support import sample_run
 from tests.support.curve_runs import describe_run, make_video
 from tests.support.stable_runs import stability_run, stability_scores
-from tests.support.tiers import by_hand_except
 
 if TYPE_CHECKING:
     from selenium.webdriver import Chrome
@@ -65,9 +64,6 @@ UNUSED_FEATURES = (
     *("MediaRouter", "OptimizationHints", "Translate"),
 )
 """Chromium's own interface, a new process for each page, and its services. They take a third of its CPU time."""
-
-also_served = pytest.mark.parametrize("locate", ["file", "served"], indirect=True)
-"""Marks a test that CI also runs on a server, because it seeks in videos or depends on the page's origin."""
 
 
 def skip_or_fail(what: str) -> None:
@@ -171,9 +167,9 @@ def archives(study: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str,
     return {name: folder / name / "index.html" for name in names}
 
 
-@pytest.fixture(params=by_hand_except(["file", "served"], "file"))
+@pytest.fixture(params=["file", "served"])
 def locate(request: pytest.FixtureRequest) -> Iterator[Callable[[Path], str]]:
-    """A function that returns the URL of a page. CI runs the test on files, and on a server if it is `also_served`."""
+    """A function that returns the URL of a page. The test runs once on files, and once on a server."""
     with ExitStack() as servers:
         yield Path.as_uri if request.param == "file" else lambda page: servers.enter_context(serve(page))
 

@@ -12,7 +12,7 @@ from bench.analysis.records.sources import gather
 from bench.human_eval.judgements import load_saved_judgements, save_exports
 from bench.reporting import write_report
 from bench.store.store import Store
-from tests.browser.conftest import also_served, launch_browser, open_page, open_study, serve_without_videos
+from tests.browser.conftest import launch_browser, open_page, open_study, serve_without_videos
 from tests.support.browser import (
     ENTER,
     HOME,
@@ -304,7 +304,6 @@ def test_the_play_button_changes_before_the_next_animation_frame(browser, study,
     assert page.execute_script("return labels") == ["Play", "Pause"]
 
 
-@also_served
 def test_one_seek_bar_controls_both_videos_and_the_page_counts_the_pairs(browser, archives, locate, results):
     page = start(browser, locate(archives["comparison"]))
     answer(page, "a")
@@ -339,7 +338,6 @@ def test_a_served_pair_that_fails_to_load_takes_an_answer_only_after_a_retry(bro
         assert (read_count(page), texts(page, ".retry")) == (1, [])
 
 
-@also_served
 def test_two_tabs_answer_each_pair_once(browser, archives, locate, results):
     url = locate(archives["comparison"])
     page = start(browser, url)

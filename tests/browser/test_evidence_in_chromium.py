@@ -9,7 +9,7 @@ import pytest
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.store.store import Store
-from tests.browser.conftest import also_served, open_page
+from tests.browser.conftest import open_page
 from tests.support.browser import ESCAPE, click, find, press, texts, wait_for_script
 from tests.support.sample_run import write_video
 from tests.support.stable_runs import stability_run, stability_scores
@@ -60,7 +60,6 @@ def test_a_row_opens_its_failures_with_cause_time_file_and_frames(browser, index
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
 
 
-@also_served
 def test_a_failure_plays_from_just_before_it_with_or_without_a_clip(browser, index, locate):
     page = open_page(browser, locate(index), "#failures-blurry")
     click(page, "[data-key=blurry-p0] .play")

@@ -14,7 +14,7 @@ import pytest
 from bench.reporting.html.transcode import encode_preview, wrap_rgb_frames
 from bench.store.file_operations import file_digest
 from bench.store.store import Store
-from tests.browser.conftest import also_served, open_page, serve, serve_without_videos, write_page
+from tests.browser.conftest import open_page, serve, serve_without_videos, write_page
 from tests.support.browser import (
     ENTER,
     SPACE,
@@ -120,15 +120,7 @@ def is_at(page, index, place):
     return page.execute_script(READ_TOP, index) == pytest.approx(place, abs=1)
 
 
-@pytest.mark.parametrize(
-    ("name", "locate"),
-    [
-        *((name, "file") for name in ("report", "study", "external")),
-        ("external", "served"),
-        *(pytest.param(name, "served", marks=pytest.mark.by_hand) for name in ("report", "study")),
-    ],
-    indirect=["locate"],
-)
+@pytest.mark.parametrize("name", ["report", "study", "external"])
 def test_every_link_has_a_target_and_back_returns_to_it(browser, request, name, locate, tmp_path):
     page = open_page(browser, locate(request.getfixturevalue(name)), width=1280, height=720)
     page.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allowAndName", "downloadPath": str(tmp_path)})
@@ -166,7 +158,6 @@ def test_a_model_without_failures_opens_its_stagnant_videos(browser, study):
     assert texts(page, ".further-finding .said + span") == ["frame 8"] * 2
 
 
-@also_served
 def test_a_finding_leads_the_keyboard_to_its_player_and_names_its_frame_also_after_a_reload(browser, study, locate):
     def assert_at_players():
         assert page.switch_to.active_element == find(page, "#play")

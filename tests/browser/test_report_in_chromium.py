@@ -139,14 +139,7 @@ def test_the_table_of_breaks_is_readable_on_a_phone(browser: Chrome, report: Pat
     assert shown[:3] == ["Model", "Break", "Videos"]
 
 
-@pytest.mark.parametrize(
-    ("width", "dark"),
-    [
-        (1400, False),
-        (390, True),
-        *(pytest.param(*case, marks=pytest.mark.by_hand) for case in ((1400, True), (390, False))),
-    ],
-)
+@pytest.mark.parametrize(("width", "dark"), [(1400, False), (1400, True), (390, False), (390, True)])
 def test_axe_finds_nothing_serious(browser: Chrome, report: Path, width: int, dark: bool) -> None:
     if not AXE.is_file():
         skip_or_fail("axe-core")

@@ -10,7 +10,7 @@ from bench.human_eval.review_import import import_review
 from bench.reporting import write_report
 from bench.store.reviews import merge_reviews, read_review, restore_answers
 from bench.store.store import Store
-from tests.browser.conftest import AXE, also_served, open_page, open_study, serve_without_videos, skip_or_fail
+from tests.browser.conftest import AXE, open_page, open_study, serve_without_videos, skip_or_fail
 from tests.support.browser import (
     END,
     ENTER,
@@ -74,7 +74,6 @@ def export(page, folder):
     return [(answer.kind, answer.frame, answer.comment) for answer in read_review(folder / "review.json").answers]
 
 
-@also_served
 def test_a_review_by_keyboard_is_blind_and_survives_undo_and_a_reload(browser, study, locate, tmp_path):
     page = open_study(browser, locate(study), "#review")
     assert enter(page, "Ann", ENTER) == "Finished prompts: 0 of 3 · video 1 of 2"
@@ -131,7 +130,6 @@ def test_the_review_opens_from_the_report_and_is_accessible_on_a_phone(browser, 
     wait_for_script(page, "return document.body.innerText.includes('Steady') && document.title.includes('synthetic')")
 
 
-@also_served
 def test_every_control_of_the_player_selects_a_frame_or_a_speed(review):
     drag(review, "#review-scrub", 0.1, 0.51)
     assert read_frame(review) == NUM_FRAMES // 2

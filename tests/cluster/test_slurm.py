@@ -1,8 +1,8 @@
 """The guide's recipe for Table 1 on a real Slurm with two nodes, with toy models and one canceled job.
 
 The recipe runs without its download, on two prompts and three shards. In a folder and in a bucket, the videos, the
-scores and Table 1 must equal a serial run's. CI uses a folder, three models and 24 frames.
-`tox -e cluster -- -m by_hand` adds the bucket, and all nine models with 32 frames.
+scores and Table 1 must equal a serial run's. CI uses three models and 24 frames.
+`tox -e cluster -- -m by_hand` runs all nine models with 32 frames, which takes over five minutes.
 
 Both nodes share their locks and compute identical frames. The slow tier simulates the opposite: it interleaves three
 writers without locks whose frames differ, and kills them.
@@ -22,7 +22,6 @@ from bench.store.inspection.verify import verify
 from bench.store.store import Store
 from tests.cluster.programs import require_programs
 from tests.conftest import REPOSITORY
-from tests.support.tiers import by_hand_except
 from tests.support.tiny_grid import environment
 
 pytestmark = pytest.mark.cluster
@@ -79,7 +78,7 @@ def read_table_1(run):
     return [[row[name] for name in columns] for row in rows]
 
 
-@pytest.mark.parametrize("storage", by_hand_except(["folder", "bucket"], "folder"))
+@pytest.mark.parametrize("storage", ["folder", "bucket"])
 def test_the_recipe_gives_the_table_of_a_serial_run(serial_run, storage, tmp_path):
     methods, size, serial = serial_run
     job = {

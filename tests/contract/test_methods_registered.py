@@ -12,14 +12,11 @@ from bench.execution.check import check_method
 from generators.api import Frames, Method, MethodInfo
 from generators.load_times import load_times
 from tests.support.models.quick_settings import generate_video, method_settings, quick_profile
-from tests.support.tiers import by_hand_except
 
 # diffusers 0.42 hands torch tensors to numpy in its schedulers
 pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
 
 METHODS = sorted(find_plugins().methods)
-OTHER_ABLATIONS = [name for name in find_plugins().choose_methods("ablations") if name.startswith("streaming_t2v_")][1:]
-"""They differ from the first only in their networks, which `tests/gpu` runs."""
 
 
 class LoadedMethod(NamedTuple):
@@ -35,7 +32,7 @@ class LoadedMethod(NamedTuple):
     loading: list[float]
 
 
-@pytest.fixture(scope="module", params=by_hand_except(METHODS, *set(METHODS).difference(OTHER_ABLATIONS)))
+@pytest.fixture(scope="module", params=METHODS)
 def loaded(request: pytest.FixtureRequest) -> LoadedMethod:
     plugin = find_plugins().methods[request.param]
     profile = quick_profile(plugin)

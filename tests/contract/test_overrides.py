@@ -20,7 +20,7 @@ from generators.api import InitialChunk, Request
 from tests.conftest import REPOSITORY
 from tests.support.fake_cuda import real_or_simulated_gpu
 from tests.support.models.quick_settings import SIZE, generate_video, method_settings, quick_profile
-from tests.support.tiers import by_hand_except, slow_except
+from tests.support.tiers import slow_except
 
 AUTOREGRESSIVE = [name for name in PAPER_MODELS if name != "freenoise"]
 VARIANTS = ["streaming_opensora", "streaming_t2v_concat", "streaming_t2v_refined"]
@@ -109,7 +109,7 @@ def test_an_identity_override_gives_the_parents_video_and_a_change_does_not(name
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", by_hand_except(AUTOREGRESSIVE, "streaming_t2v", "svd", "opensora"))
+@pytest.mark.parametrize("name", AUTOREGRESSIVE)
 def test_the_guides_example_works_with_each_parent(name):
     parent, profile = build(name)
     variant = load_example(name)(**get_settings(name, profile))
@@ -127,14 +127,8 @@ def test_the_guides_example_works_with_each_parent(name):
     ("name", "offload"),
     [
         *((name, "none") for name in (*PAPER_MODELS, "freenoise_animatediff", "streaming_opensora")),
-        *((name, "model") for name in ("svd", "opensora_plan")),
-        pytest.param("streaming_t2v_refined", "model", marks=pytest.mark.by_hand),
-        *((name, "sequential") for name in ("svd", "seine")),
-        *(
-            pytest.param(name, "sequential", marks=pytest.mark.by_hand)
-            for name in (*PAPER_MODELS, "freenoise_animatediff")
-            if name not in ("svd", "seine")
-        ),
+        *((name, "model") for name in ("svd", "streaming_t2v_refined", "opensora_plan")),
+        *((name, "sequential") for name in (*PAPER_MODELS, "freenoise_animatediff")),
     ],
 )
 def test_hooks_and_changed_weights_of_the_denoiser_take_effect(name, offload):

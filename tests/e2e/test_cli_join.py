@@ -126,6 +126,7 @@ def test_external_videos_join_a_run_by_prompt_or_id(workdir: Path, capsys: pytes
     assert set(scores["prompt"]) == {CIRCLE, SQUARE}
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_models_of_earlier_commands_are_kept(workdir: Path) -> None:
     score(("10.mkv", CIRCLE, "Ours", ""))

@@ -292,9 +292,8 @@ def test_video_that_kills_its_worker_three_times_is_reported(here: Path, cluster
 
 
 @pytest.mark.chaos
-@pytest.mark.by_hand
 def test_a_run_converges_under_random_faults(tmp_path, cluster, monkeypatch):
-    """`tox -e chaos` runs this test. The others here lose a worker, a node and the driver, one at a time."""
+    """`tox -e chaos` runs ten schedules. The other tests lose a worker, a node and the driver, one at a time."""
     monkeypatch.setenv("RAY_AUTH_MODE", "disabled")
     count = 10 if os.environ.get("CHAOS") == "long" else 1
     run_schedules(tmp_path, "ray", range(20_001, 20_001 + count), "--executor", "ray", "--address", cluster.address)

@@ -80,6 +80,7 @@ def save_records(store):
     return [store.save(stores.record("mine", prompt, 1.0, source="/a.mp4", scores={})) for prompt in stores.PROMPTS]
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_updates_between_a_read_and_its_write_are_kept(server):
     slow, quick = open_store(server.url), open_store(server.url)
@@ -178,6 +179,7 @@ def test_errors_name_the_address_and_the_remedy(server, bench):
     assert len(server.requests) == 1
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_second_report_downloads_no_video_and_removes_only_its_own_files(server, bench):
     bench(format_run(server))
@@ -226,7 +228,7 @@ def test_a_report_keeps_the_users_objects_even_if_its_upload_fails(server, bench
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("num_prompts", [2, pytest.param(50, marks=pytest.mark.by_hand)])
+@pytest.mark.parametrize("num_prompts", [2, 50])
 def test_resuming_takes_one_request_per_record_and_first_chunk(server, bench, num_prompts):
     sections = " ".join(f"--set methods.{name}.class=still" for name in "abcdefghi")
     command = f"{RUN} {sections} --methods {','.join('abcdefghi')} --prompts {num_prompts}"

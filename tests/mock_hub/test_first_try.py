@@ -36,7 +36,6 @@ from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_model
 from tests.mock_hub.table1 import REPOSITORIES, Files, patch_toy_sizes, table1_files
 from tests.support import tiny_modern
 from tests.support.hub import Hub, accept_mock_files, use_hub
-from tests.support.tiers import by_hand_except
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
@@ -49,11 +48,6 @@ UNRELEASED = "streaming_opensora"
 ABLATIONS = CATALOG.choose_methods("ablations")
 """The ablations exist only as toy networks, which need the toy base model."""
 METHODS = [name for name in WEIGHT_USERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
-VARIANTS = (
-    *("anyflow_far_14b", "cogvideox15_5b_i2v", "cosmos2_14b", "framepack_f1", "helios_distilled", "kandinsky5_i2v_pro"),
-    *("skyreels_v2_df_14b", "streaming_t2v", "wan21_i2v_14b", "wan21_vace_14b", "wan22_ti2v_5b"),
-)
-"""Other sizes or versions of a model that CI runs here. It only downloads these, and runs them in `tests/gpu`."""
 COMMAND = "breaks"
 # These metrics accept only the real checkpoints. tests/e2e/score/test_degradation_variants.py downloads them.
 FITTED_METRICS = ("degradation", "stable_time", "subject_drift")
@@ -139,7 +133,7 @@ def find_record(results: str, method: str) -> Record:
     return record
 
 
-@pytest.mark.parametrize("name", by_hand_except(METHODS, *set(METHODS).difference(VARIANTS)))
+@pytest.mark.parametrize("name", METHODS)
 def test_method_generates_a_video_from_fetched_weights(
     name: str, hub: Hub, results: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

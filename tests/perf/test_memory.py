@@ -27,7 +27,7 @@ def measure_growth(measure):
     ("measure", "limit"),
     [
         pytest.param(measure_allocated, 4, id="allocated", marks=needs_heap_statistics),
-        pytest.param(measure_resident, 32, id="resident", marks=pytest.mark.by_hand),
+        pytest.param(measure_resident, 32, id="resident"),
     ],
 )
 def test_memory_is_flat_over_a_long_video(measure, limit):

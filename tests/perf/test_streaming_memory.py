@@ -27,7 +27,7 @@ pytestmark = pytest.mark.slow
         pytest.param(measure_allocated, 200, 600, 4, id="short", marks=needs_heap_statistics),
         # 8,000 frames take 375 MiB, of which 11 MiB are kept. Per frame, that is 848 bytes of statistics, 128 bytes
         # of features and five Python floats for flow. Keeping separate small arrays would fragment the heap by 66 MiB.
-        pytest.param(measure_resident, 2_000, 8_000, 30, id="long", marks=pytest.mark.by_hand),
+        pytest.param(measure_resident, 2_000, 8_000, 30, id="long"),
     ],
 )
 def test_memory_is_flat_over_a_long_video(tmp_path, measure, warm_up, num_frames, limit):

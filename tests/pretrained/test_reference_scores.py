@@ -12,6 +12,7 @@ from metrics import score
 from metrics.api import StyledPrompt
 from tests.conftest import golden
 from tests.parity.clips import clip_path
+from tests.support.tiers import core_cases
 
 pytestmark = pytest.mark.pretrained
 
@@ -32,7 +33,7 @@ def load_metric(profile, name):
     return metric
 
 
-@pytest.fixture(scope="module", params=TOLERANCES)
+@pytest.fixture(scope="module", params=core_cases(TOLERANCES, "clip"))
 def metric(request):
     return load_metric("vbench", request.param)
 

@@ -24,7 +24,7 @@ from bench.reporting.result_file_report import write_result_file_report
 from bench.store.report_list import FILE_LIST, list_report_files
 from bench.store.store import Store
 from tests.support.protocol_runs import NAMES, write_long_files
-from tests.support.tiers import by_hand_except
+from tests.support.tiers import core_cases
 
 pytestmark = pytest.mark.usefixtures("workdir", "blank_figures")
 
@@ -263,6 +263,7 @@ def test_edited_previews_and_archives_are_neither_reused_nor_bundled(store, out)
     assert sum(MARK in content for content in snapshot(report).values() if content) == len(names)
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_previews_outlast_their_videos_in_a_folder_that_lost_its_list(store):
     run = Store(shutil.copytree(store.path, "run", ignore=shutil.ignore_patterns("report")))
@@ -312,7 +313,7 @@ def change_as_user(rng, names, label):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("without_figures")
-@pytest.mark.parametrize("seed", by_hand_except(range(3), 0))
+@pytest.mark.parametrize("seed", core_cases(range(3), 0))
 def test_no_sequence_of_reports_edits_and_failures_loses_what_the_user_wrote(store, seed):
     rng = random.Random(seed)
     write_long_files("eval/base", NAMES)

@@ -16,7 +16,6 @@ from bench.store.inspection.hidden_videos import find_hidden_videos
 from bench.store.store import Store
 from tests.support.commands import call
 from tests.support.repositories import define_method, get_means, run, write
-from tests.support.tiers import by_hand_except
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("shared_imports")]
 
@@ -233,7 +232,7 @@ class Project:
         run("ours", "model.py", set={"methods.ours.checkpoint": str(Path("runs/best.pt").absolute())}, **options)
 
 
-@pytest.mark.parametrize("seed", by_hand_except(range(4, 8), 5, 6))
+@pytest.mark.parametrize("seed", range(4, 8))
 def test_random_commands_edits_and_moves_neither_mix_nor_repeat_videos(seed, monkeypatch):
     rng = random.Random(seed)
     project = Project(rng, monkeypatch)

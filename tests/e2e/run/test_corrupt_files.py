@@ -12,7 +12,7 @@ from tests.e2e.run.faulty import command, scores
 from tests.support.commands import call, read_counts
 from tests.support.tiny_grid import arguments, videos, write_first_chunks
 
-pytestmark = pytest.mark.usefixtures("blank_figures", "shared_imports")
+pytestmark = [pytest.mark.core, pytest.mark.usefixtures("blank_figures", "shared_imports")]
 
 
 @pytest.mark.slow

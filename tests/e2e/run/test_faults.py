@@ -106,6 +106,7 @@ class Networked:
 """
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_method_without_its_weights_is_skipped_before_the_run_and_keeps_its_videos(
     here: Path, capsys: pytest.CaptureFixture[str]
@@ -149,6 +150,7 @@ def test_unsupported_requests_are_retried_only_with_redo(
     assert "[2/2 videos]" in capsys.readouterr().err
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_dying_process_loses_only_its_own_video(here: Path) -> None:
     options = ["--set", "methods.faulty.fault=dies", "--set", "methods.faulty.word=red", "--executor", "processes"]

@@ -165,6 +165,7 @@ def test_joining_a_table_that_has_grown_generates_only_the_new_videos(run, share
     assert describe_row("mine", "still") == describe_row("theirs", "pan")
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_joining_keeps_the_videos_that_continue_the_same_first_chunks(run):
     run(f"{TABLE} --methods pan --prompts 2 --metrics scuts")

@@ -14,6 +14,8 @@ from bench.store.store import Store
 from tests.support.repositories import define_method, get_means, run, write
 from tests.support.stores import write_flat_video
 
+pytestmark = pytest.mark.core
+
 BODY = "os.system('echo call >> calls.log'); level = int(Path(self.checkpoint).read_text())"
 MODEL = define_method("ours", BODY, "import os\n", "checkpoint: str = str(HERE / 'weights/last.pt')")
 

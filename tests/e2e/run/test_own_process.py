@@ -229,6 +229,7 @@ def test_a_crashed_process_leaves_its_output_and_no_server(culprit, capfd):
     assert not list(Path("out").rglob(".*"))
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_video_survives_the_loss_of_the_worker_that_scores_it():
     dies_once = "Path('died').exists() or (Path('died').touch(), __import__('os')._exit(1))"

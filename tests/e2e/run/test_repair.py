@@ -11,7 +11,7 @@ from bench.store.store import Store
 from tests.support.quick_runs import RUN, STILL, QuickRuns
 from tests.support.tiny_grid import WALK
 
-pytestmark = pytest.mark.usefixtures("shared_imports")
+pytestmark = [pytest.mark.core, pytest.mark.usefixtures("shared_imports")]
 
 
 @pytest.fixture

@@ -55,6 +55,7 @@ def test_the_settings_of_several_earlier_commands_are_named_in_one_list(capsys):
     assert "with other settings (chunk, speed)." in capsys.readouterr().err
 
 
+@pytest.mark.core
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "count"),

@@ -11,6 +11,8 @@ from bench.store.store import Store
 from tests.support.commands import call
 from tests.support.tiny_grid import BRIGHTNESS, write_inputs
 
+pytestmark = pytest.mark.core
+
 PROGRAM = """
 echo "$1" >> calls
 if [ -e "fails-$1" ]; then exit 1; fi

@@ -42,6 +42,7 @@ def list_models():
     return set(gather([Store("results/scores")]).info.methods)
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_renamed_folder_replaces_its_model_and_keeps_its_scores():
     replace_stored_score(get_brightness(score(write_folder("ours"), write_folder("base")))[0], -1.0)

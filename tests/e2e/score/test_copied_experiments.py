@@ -78,6 +78,7 @@ def test_videos_may_arrive_after_the_move_is_stored():
     assert list_projects("exp2") == ["exp2", "exp2"]
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_move_survives_an_interruption_between_the_records_and_run_json():
     branch([1, 2], [1, 2])

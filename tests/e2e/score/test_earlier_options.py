@@ -147,6 +147,7 @@ def test_the_default_folder_lends_its_format_only_from_the_named_models(argument
     assert [record.num_frames == 6 for record in Store("results/scores").records()] == [True, True, is_inherited]
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_deleted_video_leaves_the_table_and_the_others_keep_their_scores():
     score("wan --prompts 'a fox'", metrics="scuts")

@@ -21,7 +21,7 @@ from bench.store.store import Store
 from tests.e2e.score.scoring import get_brightness, score
 from tests.support.repositories import define_method, define_metric, get_means, run, write
 from tests.support.stores import SCORES_FOLDER
-from tests.support.tiers import by_hand_except
+from tests.support.tiers import core_cases
 from tests.support.video_files import write_gray_videos
 
 pytestmark = pytest.mark.usefixtures("here", "shared_imports")
@@ -45,6 +45,7 @@ def forget_former_models():
     path.write_text(json.dumps(content))
 
 
+@pytest.mark.core
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "new_levels"),
@@ -66,6 +67,7 @@ def test_a_folder_of_the_same_name_with_some_of_the_videos_is_another_model():
     assert load_levels() == {"a": [1, 2, 3], "b": [1, 2, 9]}
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_replaced_model_returns_when_its_successor_changes():
     """Otherwise a gate whose first candidate was identical would compare every later candidate with itself."""
@@ -109,6 +111,7 @@ def test_a_baseline_that_release_0_7_replaced_is_shown_again(folder, new_levels,
         assert load_levels() == expected | {"other_baseline": [7]}
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_replaced_model_is_kept_when_other_videos_take_its_name():
     score(write_gray_videos("ours", [1, 2]))
@@ -180,7 +183,7 @@ class Project:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", by_hand_except([0, 6, 11, 16, 23], 16, 23))
+@pytest.mark.parametrize("seed", core_cases([0, 6, 11, 16, 23], 16, 23))
 def test_no_stored_score_becomes_unreachable(seed):
     project = Project(seed)
     for _ in range(12):
@@ -235,7 +238,7 @@ class Lab:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", by_hand_except(range(2), 0))
+@pytest.mark.parametrize("seed", range(2))
 def test_every_number_is_that_of_a_fresh_run_or_the_command_is_refused(seed, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path])
     lab = Lab(seed)

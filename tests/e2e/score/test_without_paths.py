@@ -89,6 +89,7 @@ def test_a_rate_that_only_the_record_has_is_kept(score):
     assert {(record.fps, record.scores["stagnation"].stated_fps) for record in read_records("out")} == {(4, 4)}
 
 
+@pytest.mark.core
 @pytest.mark.slow
 @pytest.mark.parametrize("problem", ["is missing", "has changed"])
 def test_an_unavailable_file_is_named_and_keeps_its_scores(score, problem):
@@ -117,6 +118,7 @@ def test_shards_divide_the_videos(score):
     assert list_scored() == [{"scuts"}, {"scuts", "flickering"}]
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_a_run_needs_no_plugin_and_keeps_its_videos(score, generated, capsys):
     assert "2 to score again, by up to 2" in score("--metrics flickering --workers 2 --dry-run")

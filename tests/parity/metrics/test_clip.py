@@ -13,6 +13,8 @@ from metrics.alignment.clip import ClipScore
 from tests.conftest import golden
 from tests.parity.clips import matching_names, read_clip
 
+pytestmark = pytest.mark.core
+
 GOLDEN = golden("metrics")
 
 

@@ -18,6 +18,8 @@ from tests.conftest import golden
 from tests.parity.clips import matching_names, read_clip
 from tests.parity.goldens import official_mawe
 
+pytestmark = pytest.mark.core
+
 GOLDEN = golden("metrics")
 
 

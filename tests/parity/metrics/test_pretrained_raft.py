@@ -10,7 +10,7 @@ from metrics.motion.mawe import MaweScript
 from metrics.motion.mawe_fast import MaweFast
 from tests.conftest import shared_data
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.core, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")

@@ -8,6 +8,8 @@ from metrics.continuity.scuts import SceneCuts
 from tests.conftest import golden, shared_data
 from tests.parity.clips import read_clip
 
+pytestmark = pytest.mark.core
+
 GOLDEN = golden("metrics")
 
 NAMES = sorted(path.stem for path in (GOLDEN / "scene").glob("*.json"))

@@ -20,7 +20,6 @@ from metrics.stability.stagnation import Stagnation
 from metrics.stability.variants import PIXELS, view_variant
 from tests.conftest import shared_data
 from tests.support.synthetic_scenes import score_frames
-from tests.support.tiers import by_hand_except
 
 pytestmark = pytest.mark.slow
 
@@ -112,7 +111,7 @@ def score_both(frames, fps):
     return pixels.value, scores["stagnation"].value, scores["degradation"].value
 
 
-@pytest.fixture(scope="module", params=by_hand_except(["piano", "western"], "western"))
+@pytest.fixture(scope="module", params=["piano", "western"])
 def original(request):
     """Two frames per second of a 30 s video at 832 x 480, which are the frames that the metrics read."""
     path = shared_data("real", "originals", f"self-forcing-{request.param}.mp4")

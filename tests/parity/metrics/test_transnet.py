@@ -19,7 +19,6 @@ from metrics.features.transnet import resize_frame
 from metrics.scoring import VideoScorer
 from tests.conftest import golden, shared_data
 from tests.parity.clips import clip_path
-from tests.support.tiers import by_hand_except
 
 REFERENCES = json.loads(golden("quality", "transnet.json", bundled=False).read_text(encoding="utf-8"))
 SCENES = json.loads(golden("quality", "transnet_scenes.json", bundled=False).read_text(encoding="utf-8"))
@@ -70,7 +69,7 @@ def rgb24(path, chunk=7):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", by_hand_except(CLIPS, "genlvideo_car_isolated_32f.gif", "cut_edges", "long_sink"))
+@pytest.mark.parametrize("name", CLIPS)
 def test_probabilities_cuts_and_shots(metric, expected, name):
     reference = REFERENCES[name]
     scorer, digest = VideoScorer({"tcuts": metric}, "", 10.0), hashlib.sha256()

@@ -16,7 +16,6 @@ from metrics.vbench.long_tables import BACKGROUND, SUBJECT
 from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in, matching_names
 from tests.parity.quality_networks import NETWORKS, fill_golden_weights, write_clip_model
-from tests.support.tiers import by_hand_except
 
 LONG = json.loads(golden("quality", "vbench_long.json").read_text(encoding="utf-8"))
 FUSED_CLIPS = sorted({entry["video"] for case in LONG["fuse"].values() for entry in case["entries"]})
@@ -145,7 +144,7 @@ def test_a_total_collapse_between_clips_is_not_missing():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("clip", by_hand_except(FUSED_CLIPS, "cut_edges", "long_drift", "wide"))
+@pytest.mark.parametrize("clip", FUSED_CLIPS)
 def test_long_consistencies(transformers, clip_folder, clip):
     dino, dinov2 = transformers["dino"], transformers["dinov2"]
     metrics = {

@@ -20,7 +20,6 @@ from metrics.api import MetricInfo
 from tests.support.scored_runs import BUILT_IN_METRICS, write_scored_run
 from tests.support.table_1 import TERMINAL
 from tests.support.tables import read_caption, tabulate_scores
-from tests.support.tiers import by_hand_except
 
 PLUGIN = MetricInfo("mine", "Mine", "", "higher", "1", is_plugin=True)
 
@@ -29,9 +28,6 @@ FRACTIONS = {
     "lpips", "motion_smoothness", "overall_consistency", "ssim", "subject_consistency", "subject_consistency_long",
     "mine",
 }  # fmt: skip
-
-SCALES = ("clip", "color_drift", "flickering", "imaging_quality", "lpips", "mawe", "scuts", "stable_time", "mine")
-"""A metric of each scale."""
 
 MODELS = ("alpha", "beta", "gamma", "delta")
 
@@ -58,7 +54,7 @@ def assert_printed(number, mean, metric, where):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("metric", by_hand_except([*BUILT_IN_METRICS, PLUGIN.name], *SCALES))
+@pytest.mark.parametrize("metric", [*BUILT_IN_METRICS, PLUGIN.name])
 def test_every_output_prints_the_means_of_scores_csv(metric, tmp_path):
     means = {model: {metric: mean} for model, mean in zip(MODELS, list_close_means(metric), strict=True)}
     store = write_scored_run(tmp_path, means, plugins=[PLUGIN], source="video.mp4", cost={})

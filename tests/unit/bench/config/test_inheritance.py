@@ -51,7 +51,7 @@ def test_an_unchanged_subclass_has_its_parents_settings(parent, profile):
         assert getattr(methods["mine"].info, name) == getattr(methods[parent].info, name)
 
 
-@pytest.mark.by_hand
+@pytest.mark.slow
 @pytest.mark.parametrize("parent", PAPER_MODELS)
 def test_an_unchanged_subclass_generates_its_parents_video(parent):
     write_subclass(parent)

@@ -339,6 +339,7 @@ def test_resumed_run_equals_an_uninterrupted_one(tmp_path: Path, runs: Path) -> 
     assert [entry["step"] for entry in logs[0]] == [1, 2, 3, 4]
 
 
+@pytest.mark.core
 @pytest.mark.slow
 @pytest.mark.parametrize("killed", ["while writing", "between the moves"])
 def test_interruption_while_saving_loses_nothing(

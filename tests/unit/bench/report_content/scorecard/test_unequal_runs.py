@@ -20,7 +20,6 @@ from bench.reporting.tables.paper_table import build_paper_table
 from bench.store.records import StoredScore
 from tests.support.reports import make_sources
 from tests.support.stable_runs import stability_run, stability_scores
-from tests.support.tiers import by_hand_except
 
 pytestmark = pytest.mark.slow
 
@@ -196,7 +195,7 @@ def check_gate(sources, run):
         assert bool(row.failures) == (p_of_win(times) < LEVEL)
 
 
-@pytest.mark.parametrize("seed", by_hand_except(range(26), *range(10)))
+@pytest.mark.parametrize("seed", range(26))
 def test_the_sentence_the_bold_cells_the_evidence_and_the_gate_follow_from_the_videos(seed):
     run, old_models = draw_run(random.Random(seed))
     sources = build_sources(run, old_models)

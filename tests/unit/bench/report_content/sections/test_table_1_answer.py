@@ -25,7 +25,6 @@ from tests.support.table_1 import (
     write_formats,
 )
 from tests.support.tables import read_column_marks
-from tests.support.tiers import by_hand_except
 
 SURVIVES = "and other prompts are unlikely to change that"
 FRAGILE = "but other prompts could change that"
@@ -203,7 +202,7 @@ def make_random_videos(rng):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", by_hand_except(range(15), *range(6)))
+@pytest.mark.parametrize("seed", range(15))
 def test_no_competitor_betters_a_leader_in_every_column_and_no_order_changes_the_answer(seed):
     rng = np.random.default_rng(seed)
     videos = make_random_videos(rng)

@@ -1,4 +1,4 @@
-"""oneDNN's private operators against `conv2d` and `einsum`. CI also runs this with the oldest and newest PyTorch."""
+"""oneDNN's private operators against `conv2d` and `einsum`. CI also runs this with the oldest PyTorch."""
 
 import pytest
 import torch

@@ -1,4 +1,4 @@
-"""The parts of `.ci/run` run beside each other, keep their output apart, and cannot fail unnoticed."""
+"""The steps of `.ci/run` run beside each other, keep their output apart, and cannot fail unnoticed."""
 
 import re
 import signal
@@ -15,12 +15,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reas
 
 
 def start_script(text):
-    command = ["bash", "-euo", "pipefail", "-c", f'source "$0"\n{text}', REPOSITORY / ".ci/parts.sh"]
+    command = ["bash", "-euo", "pipefail", "-c", f'source "$0"\n{text}', REPOSITORY / ".ci/steps.sh"]
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
 
 def read_exit_codes(output):
-    """Return each part's exit code from the closing table."""
+    """Return each step's exit code from the closing table."""
     return {name: int(code) for name, code in re.findall(r"^(\w+) +(\d+) +[\d-]+ +[\d-]+$", output, re.MULTILINE)}
 
 
@@ -31,7 +31,7 @@ def has_ended(pid):
         return True
 
 
-def test_parts_run_at_once_and_print_in_turn():
+def test_steps_run_at_once_and_print_in_turn():
     script = start_script("""
         mkfifo "$scratch/pipe"
         send() { echo a1; echo b2 >"$scratch/pipe"; echo a2 >&2; }
@@ -47,7 +47,7 @@ def test_parts_run_at_once_and_print_in_turn():
     assert re.search(r"^sender +0 +\d+ +\d+$", output, re.MULTILINE)  # its seconds and CPU seconds
 
 
-def test_a_failed_command_ends_its_part_and_fails_the_script_after_the_other_parts():
+def test_a_failed_command_ends_its_step_and_fails_the_script_after_the_other_steps():
     script = start_script("""
         fail() { sh -c 'exit 3' | cat; echo unreachable; }
         start failing fail
@@ -63,7 +63,7 @@ def test_a_failed_command_ends_its_part_and_fails_the_script_after_the_other_par
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["SIGINT", "SIGTERM"])
-def test_an_interrupt_ends_every_part_and_prints_its_output(number):
+def test_an_interrupt_ends_every_step_and_prints_its_output(number):
     script = start_script("""
         mkfifo "$scratch/pipe"
         hidden() { sh -c 'echo "hidden $$"; echo >"$0"; exec sleep 600' "$scratch/pipe"; }
