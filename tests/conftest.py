@@ -40,7 +40,7 @@ BYTES_PER_WORKER = 3 * 10**9
 MAX_WORKERS = 8
 """Each worker imports all tests, so more workers would gain little."""
 
-LONGEST_FILES = (TESTS / "e2e/test_ray.py", TESTS / "unit/repository")
+LONGEST_FILES = (TESTS / "e2e/test_ray.py", TESTS / "unit/bench/config/test_inheritance.py", TESTS / "unit/repository")
 
 BENCHMARK_CACHE = pytest.StashKey[Path]()
 """The benchmark's folder in the isolated cache, where `fetch degradation` writes its marker."""

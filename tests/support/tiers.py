@@ -9,9 +9,12 @@ TESTS = Path(__file__).resolve().parents[1]
 
 PARTS = {
     "core": ("chaos", "releases", "unit/bench/store"),
-    "1": ("e2e", "chaos/test_hostile_plugins.py"),
-    "2": ("browser", "cluster", "e2e/test_ray.py", "pretrained"),
-    "3": ("contract", "gpu", "mock_hub", "unit/baselines"),
+    "1": ("e2e",),
+    "2": ("browser", "chaos/test_hostile_plugins.py", "cluster", "e2e/test_ray.py", "pretrained"),
+    "3": (
+        *("contract", "gpu", "mock_hub", "parity"),
+        *("unit/baselines", "unit/bench/config/test_inheritance.py", "unit/generators"),
+    ),
     "4": (".",),
 }
 """The paths of each part. The longest match decides, so part 4 has all other tests.
