@@ -32,7 +32,9 @@ def interpreted_kernels() -> Iterator[list[str]]:
 
     def launch_with_bounds(self, *arguments, **options):
         arguments = [unwrap(argument) for argument in arguments]
-        bounds[:] = [_find_bounds(argument) for argument in arguments if isinstance(argument, torch.Tensor)]
+        options = {name: unwrap(value) for name, value in options.items()}
+        values = (*arguments, *options.values())
+        bounds[:] = [_find_bounds(value) for value in values if isinstance(value, torch.Tensor)]
         launches.append(self.fn.__name__)
         with warnings.catch_warnings(action="ignore"), torch.utils._python_dispatch._disable_current_modes():
             return launch(self, *arguments, **options)

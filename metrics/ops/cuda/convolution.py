@@ -46,6 +46,20 @@ def choose_tile(outputs: int) -> Tile:
     return Tile(128, 128, 8, 3)
 
 
+class _Sources(NamedTuple):
+    """Two maps that the kernels read as their concatenation. The fields are the kernels' arguments.
+
+    A pitch is the distance between two pixels. The pitches and the numbers of channels are in quads.
+    """
+
+    first: Tensor
+    second: Tensor
+    first_quads: int
+    first_pitch: int
+    second_pitch: int
+    quads: int
+
+
 class SplitConvolution:
     """A convolution of concatenated maps [N, H, W, C_i] on tensor cores.
 
@@ -59,8 +73,7 @@ class SplitConvolution:
         self, weight: Tensor, bias: Tensor | None, stride: int, padding: Sequence[int], relu: bool, overflow: Tensor
     ) -> None:
         self._outputs, self._channels, *self._taps = weight.shape
-        self._stride, self._padding, self._overflow = stride, padding, overflow
-        self._floor = 0.0 if relu else -math.inf
+        self._stride, self._padding = stride, padding
         weight = _pad_channels(weight.detach().permute(0, 2, 3, 1), QUAD)
         # A few channels would leave most of a step empty, so each row of the filter then becomes one wide tap.
         self._joins_rows = weight.shape[3] < TILE_DEPTH and self._taps[1] > 1
@@ -68,55 +81,103 @@ class SplitConvolution:
         spare = -self._outputs % MAX_TILE_OUTPUTS
         weight = functional.pad(weight, (0, 0, 0, spare))
         largest = weight.abs().amax(dim=1).clamp_min(2.0**-100)
-        self._scales = largest / torch.frexp(largest).mantissa / 2**WEIGHT_EXPONENT  # a power of two
-        weight = (weight / self._scales[:, None]).contiguous()
-        self._high = weight.half()
-        self._low = (weight - self._high).half()
-        self._biases = torch.zeros_like(largest) if bias is None else functional.pad(bias.detach(), (0, spare))
+        scales = largest / torch.frexp(largest).mantissa / 2**WEIGHT_EXPONENT  # a power of two
+        weight = (weight / scales[:, None]).contiguous()
+        high = weight.half()
+        self._layer = {
+            "high_weights": high,
+            "low_weights": (weight - high).half(),
+            "scales": scales,
+            "biases": torch.zeros_like(largest) if bias is None else functional.pad(bias.detach(), (0, spare)),
+            "floor": 0.0 if relu else -math.inf,
+            "overflow": overflow,
+        }
 
     def __call__(self, *inputs: Tensor, out: Tensor | None = None) -> Tensor:
         """Return the result [N, h, w, K]. `out` must be contiguous, with K rounded up to whole quads."""
         from metrics.ops.cuda import kernels
 
-        (taps_y, taps_x), (pad_y, pad_x), stride = self._taps, self._padding, self._stride
-        count, height, width, _ = inputs[0].shape
-        rows, columns = (height + 2 * pad_y - taps_y) // stride + 1, (width + 2 * pad_x - taps_x) // stride + 1
-        if self._joins_rows:
-            maps = inputs[0] if len(inputs) == 1 else torch.cat(inputs, dim=3)
-            first = second = functional.pad(maps, (0, -self._channels % QUAD, pad_x, pad_x)).contiguous()
-            first_quads = quads = taps_x * first.shape[3] // QUAD
-            width, taps_x, pad_x = first.shape[2], 1, 0
-        else:
-            is_separate = len(inputs) > 1 and inputs[0].shape[3] % TILE_DEPTH == 0
-            first = _join(inputs[:1] if is_separate else inputs)
-            second = _join(inputs[1:]) if is_separate else first
-            first_quads, quads = first.shape[3] // QUAD, math.ceil(self._channels / QUAD)
-        output_quads, pixels = math.ceil(self._outputs / QUAD), count * rows * columns
-        result = first.new_empty(count, rows, columns, QUAD * output_quads) if out is None else out
+        sources = self._join_rows(inputs) if self._joins_rows else self._arrange_sources(inputs)
+        sizes = self._compute_sizes(inputs[0].shape)
+        shape = (len(inputs[0]), sizes["rows"], sizes["columns"], QUAD * sizes["output_quads"])
+        result = sources.first.new_empty(shape) if out is None else out
+        arguments = {**sources._asdict(), **sizes, **self._layer, "result": result, **kernels.OPTIONS}
         tile = choose_tile(self._outputs)
-        sources = (first_quads, _find_pitch(first) // QUAD, _find_pitch(second) // QUAD, quads)
-        arguments = (
-            *(first, second, self._high, self._low, self._scales, self._biases, result, self._overflow, *sources),
-            *(output_quads, pixels, height, width, rows, columns, taps_y, taps_x, pad_y, pad_x, stride, self._floor),
-        )
         with torch.cuda.device(result.get_device()):  # Triton launches on the current GPU.
-            parts = None
-            if not self._joins_rows:  # Those taps overlap, so they have no blocks of their own.
-                input_pixels, blocks = count * height * width, math.ceil(QUAD * quads / TILE_DEPTH)
-                parts = first.new_empty(input_pixels, blocks, 2, TILE_DEPTH, dtype=torch.float16)
-                kernels.split[(math.ceil(input_pixels / SPLIT_PIXELS) * blocks,)](
-                    first, second, parts, *sources, input_pixels, SPLIT_PIXELS, TILE_DEPTH, **kernels.OPTIONS
-                )
-            kernels.convolve[(math.ceil(pixels / tile.pixels) * math.ceil(self._outputs / tile.outputs),)](
-                *(*arguments, parts, tile.pixels, tile.outputs, TILE_DEPTH),
+            kernels.convolve[(math.ceil(sizes["pixels"] / tile.pixels) * math.ceil(self._outputs / tile.outputs),)](
+                **arguments,
+                parts=None if self._joins_rows else _split(sources),  # Joined taps overlap, so they have no blocks.
+                TILE_PIXELS=tile.pixels,
+                TILE_OUTPUTS=tile.outputs,
+                TILE_DEPTH=TILE_DEPTH,
                 num_warps=tile.warps,
                 num_stages=tile.stages,
-                **kernels.OPTIONS,
             )
             kernels.repeat_after_overflow[(REPAIR_BLOCKS,)](
-                *arguments, REPAIR_TILE, REPAIR_TILE, TILE_DEPTH, num_stages=1, **kernels.OPTIONS
+                **arguments, TILE_PIXELS=REPAIR_TILE, TILE_OUTPUTS=REPAIR_TILE, TILE_DEPTH=TILE_DEPTH, num_stages=1
             )
         return result[..., : self._outputs]
+
+    def _arrange_sources(self, inputs: Sequence[Tensor]) -> _Sources:
+        """Leave the first map where it is if it fills whole steps. The others are concatenated."""
+        is_separate = len(inputs) > 1 and inputs[0].shape[3] % TILE_DEPTH == 0
+        first = _join(inputs[:1] if is_separate else inputs)
+        second = _join(inputs[1:]) if is_separate else first
+        return _Sources(
+            first=first,
+            second=second,
+            first_quads=first.shape[3] // QUAD,
+            first_pitch=_find_pitch(first) // QUAD,
+            second_pitch=_find_pitch(second) // QUAD,
+            quads=math.ceil(self._channels / QUAD),
+        )
+
+    def _join_rows(self, inputs: Sequence[Tensor]) -> _Sources:
+        """Pad the rows, and let each pixel's channels run on through those of its right neighbors in the filter."""
+        pad_x = self._padding[1]
+        maps = inputs[0] if len(inputs) == 1 else torch.cat(list(inputs), dim=3)
+        maps = functional.pad(maps, (0, -self._channels % QUAD, pad_x, pad_x)).contiguous()
+        pitch = maps.shape[3] // QUAD
+        quads = self._taps[1] * pitch
+        return _Sources(first=maps, second=maps, first_quads=quads, first_pitch=pitch, second_pitch=pitch, quads=quads)
+
+    def _compute_sizes(self, input_shape: Sequence[int]) -> dict[str, int]:
+        """Return the kernels' arguments that describe the input, the filter's position on it, and the result."""
+        (taps_y, taps_x), (pad_y, pad_x), stride = self._taps, self._padding, self._stride
+        count, height, width, _ = input_shape
+        rows, columns = (height + 2 * pad_y - taps_y) // stride + 1, (width + 2 * pad_x - taps_x) // stride + 1
+        if self._joins_rows:
+            width, taps_x, pad_x = width + 2 * pad_x, 1, 0
+        return {
+            "height": height,
+            "width": width,
+            "rows": rows,
+            "columns": columns,
+            "pixels": count * rows * columns,
+            "taps_y": taps_y,
+            "taps_x": taps_x,
+            "pad_y": pad_y,
+            "pad_x": pad_x,
+            "stride": stride,
+            "output_quads": math.ceil(self._outputs / QUAD),
+        }
+
+
+def _split(sources: _Sources) -> Tensor:
+    """Return the high and the low float16 parts of the maps, [pixels, blocks, 2, TILE_DEPTH]."""
+    from metrics.ops.cuda import kernels
+
+    pixels, blocks = sources.first.shape[:3].numel(), math.ceil(QUAD * sources.quads / TILE_DEPTH)
+    parts = sources.first.new_empty(pixels, blocks, 2, TILE_DEPTH, dtype=torch.float16)
+    kernels.split[(math.ceil(pixels / SPLIT_PIXELS) * blocks,)](
+        **sources._asdict(),
+        parts=parts,
+        pixels=pixels,
+        TILE_PIXELS=SPLIT_PIXELS,
+        TILE_DEPTH=TILE_DEPTH,
+        **kernels.OPTIONS,
+    )
+    return parts
 
 
 def _pad_channels(values: Tensor, multiple: int) -> Tensor:

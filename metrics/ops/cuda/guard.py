@@ -1,25 +1,33 @@
 """Run the kernels for as long as they work, and the reference operators from then on.
 
-The kernels may fail to compile, as without Triton or a C compiler. A layer's first result may differ from the
-reference's. An input may exceed the range of float16. Each case gives one note, and none changes a score.
+Before an operator's first use, its kernels are compared with the reference on random input. A network's own input could
+hide an error: RAFT's first flow is zero, and so is a black frame. The kernels may also fail to compile, or an input may
+exceed the range of float16. Each case gives one note.
 """
 
+import os
+import shutil
 import sys
-from collections.abc import Callable
+import sysconfig
+from collections.abc import Callable, Sequence
 from functools import cached_property
+from pathlib import Path
 
 import torch
 from torch import Tensor
 
 from metrics.ops import reference
-from metrics.ops.cuda.convolution import SplitConvolution
+from metrics.ops.cuda.convolution import TILE_DEPTH, SplitConvolution
 from metrics.ops.cuda.correlation import CorrelationPyramid
 
 TOLERANCE = 1e-4
-"""The largest difference of a layer's first result from the reference's, as a fraction of its largest value."""
+"""The largest difference of a checked result from the reference's, as a fraction of its largest value."""
 
-CHECKED_CELLS = 32
-"""The side of the corner of two feature maps on which the correlations are checked."""
+CHECKED_SIDE = 9
+"""The height of the random maps. They take several tiles, and fill the last one only in part."""
+
+OVERFLOWING_SCALE = 1e6
+"""A factor that takes random input beyond the range of float16."""
 
 
 class KernelGuard:
@@ -27,12 +35,12 @@ class KernelGuard:
 
     def __init__(self) -> None:
         self._has_failed = False
-        self._has_checked_correlations = False
+        self._checked: set[object] = set()
 
     @cached_property
     def overflow(self) -> Tensor:
         """The flag that a kernel sets. It is in pinned memory, where the host reads it without waiting for a GPU."""
-        return torch.zeros(1, dtype=torch.int32, device="cpu", pin_memory=torch.cuda.is_available())
+        return _create_flag()
 
     def uses_kernels(self) -> bool:
         """Return whether nothing has gone wrong so far."""
@@ -42,6 +50,8 @@ class KernelGuard:
 
     def check(self, compute: Callable[[], Tensor], compute_reference: Callable[[], Tensor]) -> None:
         """Give up the kernels unless they run and agree with the reference."""
+        if not self.uses_kernels():
+            return
         expected = compute_reference()
         try:
             result = compute()
@@ -49,7 +59,7 @@ class KernelGuard:
             raise
         except Exception as error:  # noqa: BLE001 -- Triton passes on the errors of the compilers that it calls.
             first_line = str(error).strip().partition("\n")[0]
-            self._give_up(f"they cannot run here ({type(error).__name__}: {first_line})")
+            self._give_up(f"they cannot run here ({type(error).__name__}: {first_line})", suggest_remedy(error))
             return
         if not (result - expected).abs().max() <= TOLERANCE * expected.abs().max():
             self._give_up(f"a result differs from the reference's by more than {TOLERANCE:g} of its range")
@@ -63,29 +73,36 @@ class KernelGuard:
 
     def correlate(self, features: Tensor, next_features: Tensor, levels: int, radius: int) -> reference.Correlations:
         """Return the counterpart of `reference.CorrelationPyramid`."""
-        if self.uses_kernels() and not self._has_checked_correlations:
-            first, second = (maps[:1, :CHECKED_CELLS, :CHECKED_CELLS] for maps in (features, next_features))
-            targets = reference.make_coordinate_grid(first.permute(0, 3, 1, 2)).permute(0, 2, 3, 1) + 0.25
+        if self.uses_kernels() and (kind := (features.device, levels, radius)) not in self._checked:
+            side = 2**levels + 1  # The coarsest level keeps 2 x 2 cells.
+            first, second, offsets = _draw_maps(features.device, side, [features.shape[3], features.shape[3], 2])
+            targets = side / 2 * (1 + offsets)  # Many windows cross the border.
             self.check(
                 lambda: CorrelationPyramid(first, second, levels, radius, self.overflow).look_up(targets),
                 lambda: reference.CorrelationPyramid(first, second, levels, radius).look_up(targets),
             )
-            self._has_checked_correlations = True
+            self._checked.add(kind)
         if self.uses_kernels():
             return CorrelationPyramid(features, next_features, levels, radius, self.overflow)
         return reference.CorrelationPyramid(features, next_features, levels, radius)
 
-    def _give_up(self, reason: str) -> None:
+    def check_repair(self, device: torch.device) -> None:
+        """Check the kernel that repeats a convolution after an overflow. All layers share it."""
+        if device not in self._checked:
+            maps, filters = _draw_maps(device, 3, [TILE_DEPTH + 2] * 2)
+            large, weight = (OVERFLOWING_SCALE * maps).split(TILE_DEPTH, dim=3), filters[:, :, :3].permute(0, 3, 1, 2)
+            kernel = SplitConvolution(weight, None, 1, (1, 1), False, _create_flag())
+            self.check(lambda: kernel(*large), lambda: reference.Convolution(weight)(*large))
+            self._checked.add(device)
+
+    def _give_up(self, reason: str, remedy: str = "") -> None:
         if not self._has_failed:
             self._has_failed = True
-            print(
-                f"note: not using the GPU kernels, because {reason}. Scoring is slower, and gives the same scores",
-                file=sys.stderr,
-            )
+            print(f"note: not using the GPU kernels, because {reason}. Scoring is slower{remedy}", file=sys.stderr)
 
 
 class _CheckedConvolution:
-    """A convolution whose first call also compares the kernel with the reference, on the first map of the batch."""
+    """A convolution whose first call also checks its kernels."""
 
     def __init__(self, guard: KernelGuard, kernel: SplitConvolution, fallback: reference.Convolution) -> None:
         self._guard, self._kernel, self._fallback = guard, kernel, fallback
@@ -93,7 +110,32 @@ class _CheckedConvolution:
 
     def __call__(self, *inputs: Tensor) -> Tensor:
         if not self._is_checked and self._guard.uses_kernels():
-            sample = [maps[:1] for maps in inputs]
+            sample = _draw_maps(inputs[0].device, CHECKED_SIDE, [maps.shape[3] for maps in inputs])
             self._guard.check(lambda: self._kernel(*sample), lambda: self._fallback(*sample))
+            self._guard.check_repair(inputs[0].device)
             self._is_checked = True
         return self._kernel(*inputs) if self._guard.uses_kernels() else self._fallback(*inputs)
+
+
+def _create_flag() -> Tensor:
+    return torch.zeros(1, dtype=torch.int32, device="cpu", pin_memory=torch.cuda.is_available())
+
+
+def _draw_maps(device: torch.device, side: int, channels: Sequence[int]) -> list[Tensor]:
+    """Return random maps with these numbers of channels. The caller's random state stays as it is."""
+    generator = torch.Generator().manual_seed(0)
+    return [torch.randn(2, side, side + 2, count, generator=generator).to(device) for count in channels]
+
+
+def suggest_remedy(error: Exception) -> str:
+    """Return a sentence that names what Triton lacks on this machine, or "" if nothing is known to be missing."""
+    if isinstance(error, ImportError) and not sys.modules.get("triton"):
+        return ". Install the version of triton that your PyTorch names"
+    if not any(shutil.which(compiler) for compiler in ([os.environ["CC"]] if "CC" in os.environ else ["gcc", "clang"])):
+        return ". Install a C compiler, such as gcc, or set CC to its path"
+    if not Path(sysconfig.get_config_var("INCLUDEPY"), "Python.h").is_file():
+        version = sysconfig.get_python_version()
+        return f". Install Python's headers (Python.h), which Debian and Ubuntu call python{version}-dev"
+    if isinstance(error, OSError):
+        return ". Set TRITON_CACHE_DIR to a writable folder with free space"
+    return ""

@@ -2,7 +2,9 @@
 
 import subprocess
 import sys
+import sysconfig
 from contextlib import nullcontext
+from unittest.mock import MagicMock
 
 import pytest
 import torch
@@ -44,18 +46,45 @@ def read_only_note(capsys):
 def test_without_triton(guard, monkeypatch, capsys):
     monkeypatch.delattr(KERNELS, raising=False)
     monkeypatch.setitem(sys.modules, KERNELS, None)
+    monkeypatch.setitem(sys.modules, "triton", None)
     assert_reference_results(guard)
-    assert "ModuleNotFoundError" in read_only_note(capsys)
+    assert "Install the version of triton" in read_only_note(capsys)
 
 
-@pytest.mark.parametrize("error", [RuntimeError("Failed to find C compiler"), subprocess.CalledProcessError(1, "gcc")])
-def test_without_a_working_compiler(guard, monkeypatch, capsys, error):
+@pytest.mark.parametrize(
+    ("error", "missing", "remedy"),
+    [
+        (RuntimeError("Failed to find C compiler"), "cc", "Install a C compiler"),
+        (subprocess.CalledProcessError(1, "gcc"), "Python.h", "Install Python's headers"),
+        (PermissionError(13, "Permission denied", ".triton"), "", "Set TRITON_CACHE_DIR"),
+        (RuntimeError("ptxas failed"), "", ""),
+    ],
+)
+def test_the_note_names_what_triton_lacks(guard, monkeypatch, capsys, tmp_path, error, missing, remedy):
     def fail(*arguments, **options):
         raise error
 
+    for name in {"cc", "Python.h"} - {missing}:
+        (tmp_path / name).touch(mode=0o755)
+    monkeypatch.setenv("CC", str(tmp_path / "cc"))
+    monkeypatch.setitem(sysconfig.get_config_vars(), "INCLUDEPY", str(tmp_path))
     monkeypatch.setattr(SplitConvolution, "__call__", fail)
     assert_reference_results(guard)
-    assert str(error) in read_only_note(capsys)
+    reason, _, advice = read_only_note(capsys).partition("Scoring is slower")
+    assert str(error) in reason
+    assert advice.startswith(f". {remedy}") if remedy else advice == ""
+
+
+def test_a_wrong_kernel_is_noticed_although_its_first_input_is_zero(guard, monkeypatch, capsys):
+    monkeypatch.setattr("metrics.ops.cuda.guard.SplitConvolution", lambda w, *rest: SplitConvolution(w.mT, *rest))
+    guard.convolution(draw(4, 2, 3, 3))(0 * draw(1, 4, 4, 2))
+    assert "differs" in read_only_note(capsys)
+
+
+def test_a_wrong_repair_is_noticed_before_any_overflow(guard, monkeypatch, capsys):
+    monkeypatch.setattr(f"{KERNELS}.repeat_after_overflow", MagicMock())
+    assert_reference_results(guard)
+    assert "differs" in read_only_note(capsys)
 
 
 @pytest.mark.parametrize("factor", [1.001, float("nan")])
