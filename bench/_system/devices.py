@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from bench._system.console import count_noun, split_commas
 from bench._system.import_hooks import on_import
+from bench._system.resources import available_memory
 from bench.errors import ConfigError
 from metrics.errors import FULL_INSTALL_HINT
 from metrics.runtime.availability import is_torch_installed
@@ -233,8 +234,12 @@ def measure_gpus(indices: Sequence[int]) -> list[GpuState]:
     reported = _query_nvidia_smi()
     states = []
     for index in indices:
-        state = reported.get(f"GPU-{torch.cuda.get_device_properties(index).uuid}") if reported else None
-        states.append(state or _measure_with_context(index))
+        gpu = torch.cuda.get_device_properties(index)
+        if getattr(gpu, "is_integrated", False):
+            # It shares the host's memory with the workers. CUDA would count the page cache as used.
+            states.append(GpuState(available_memory() // 2))
+        else:
+            states.append((reported and reported.get(f"GPU-{gpu.uuid}")) or _measure_with_context(index))
     return states
 
 

@@ -15,12 +15,14 @@ def report_gpus(
     *,
     has_driver: bool = True,
     total_gb: float = 80.0,
+    is_integrated: bool = False,
 ) -> None:
     """Report one GPU for each amount of free memory, also on a machine that has real ones."""
 
     def get_properties(index: object = 0) -> SimpleNamespace:
         major, minor = capability
-        return SimpleNamespace(name="Fake", total_memory=total_gb * 1e9, major=major, minor=minor, uuid=f"fake-{index}")
+        memory = {"total_memory": total_gb * 1e9, "is_integrated": is_integrated}
+        return SimpleNamespace(name="Fake", major=major, minor=minor, uuid=f"fake-{index}", **memory)
 
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
     monkeypatch.setattr("torch.backends.cuda.is_built", lambda: True)
