@@ -367,27 +367,31 @@ def use_scheduler(
     """
     if not name and not overrides:
         return
+    scheduler_class = find_scheduler_class(name or type(pipeline.scheduler), overrides or {})
+    parameters = inspect.signature(scheduler_class).parameters
+    known = {entry: value for entry, value in (where_known or {}).items() if entry in parameters}
+    with quiet_libraries():
+        pipeline.scheduler = scheduler_class.from_config(pipeline.scheduler.config, **known | dict(overrides or {}))
+
+
+def find_scheduler_class(scheduler: str | type, settings: Mapping[str, object]) -> Any:
+    """Return a scheduler's class, or the one of this name in diffusers. Raise ValueError if it lacks a setting."""
     import diffusers
 
-    scheduler_class: Any = getattr(diffusers, name, None) if name else type(pipeline.scheduler)
-    is_scheduler = isinstance(scheduler_class, type) and issubclass(scheduler_class, diffusers.SchedulerMixin)
-    if not is_scheduler:
+    scheduler_class = getattr(diffusers, scheduler, None) if isinstance(scheduler, str) else scheduler
+    if not (isinstance(scheduler_class, type) and issubclass(scheduler_class, diffusers.SchedulerMixin)):
         raise ValueError(
-            f"scheduler = {name!r} is not a scheduler in diffusers {diffusers.__version__}. Use a class name from its "
-            f"documentation, such as 'DDIMScheduler'"
+            f"scheduler = {scheduler!r} is not a scheduler in diffusers {diffusers.__version__}. Use a class name from "
+            "its documentation, such as 'DDIMScheduler'"
         )
     parameters = inspect.signature(scheduler_class).parameters
-    for entry in overrides or {}:
+    for entry in settings:
         if entry not in parameters:
             suggestions = ", ".join(get_close_matches(entry, parameters)) or ", ".join(parameters)
             raise ValueError(
                 f"unknown scheduler setting {entry!r} for {scheduler_class.__name__}. Possible settings: {suggestions}"
             )
-    entries = {entry: value for entry, value in (where_known or {}).items() if entry in parameters} | dict(
-        overrides or {}
-    )
-    with quiet_libraries():
-        pipeline.scheduler = scheduler_class.from_config(pipeline.scheduler.config, **entries)
+    return scheduler_class
 
 
 def clip_token_ids(tokenizer: Any, texts: Sequence[str], fill: str, length: int = 0) -> torch.Tensor:

@@ -54,7 +54,7 @@ from bench.planning.native_formats import describe_cropped_files, with_native_fo
 from bench.planning.planned_run import PlannedRun, default_folder
 from bench.planning.programs import describe_incomplete_programs
 from bench.planning.prompt_selection import note_default_prompts
-from bench.planning.readiness import describe_load_problems, refuse_unusable_loras
+from bench.planning.readiness import describe_load_problems, refuse_unusable_pipelines
 from bench.planning.reference_pairs import ReferencePairs, needs_reference, plan_pairs, shard_with_pairs
 from bench.planning.requests import describe_unknown_words, describe_unsupported_sizes, find_unsupported_sizes
 from bench.planning.reuse.accepted_edits import has_acceptable_edit, keep_accepted_videos
@@ -207,7 +207,7 @@ def _prepare_run(
 
     # 4. Check the plan, and report what the user should know before it starts.
     check_device_names(grid, catalog)
-    refuse_unusable_loras(grid, store)
+    refuse_unusable_pipelines(grid, catalog, store)
     if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
         refuse_ignored_run_settings(given, planned.grid)
         check_run(grid, catalog, store, partial(has_acceptable_edit, grid, catalog, store))

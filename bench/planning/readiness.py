@@ -12,6 +12,7 @@ from typing import Any
 
 from baselines.adapters.diffusers_pipeline.load_problems import check_local_loras, list_load_problems
 from baselines.adapters.diffusers_pipeline.lora.lora_specs import ExpertError
+from baselines.adapters.diffusers_pipeline.options import OPTIONS, check_options
 from bench._system.console import escape_text, join_words
 from bench._system.portability import quote_argument
 from bench.config.adapter_settings import is_pipeline
@@ -25,7 +26,7 @@ from bench.config.environment import OUR_PACKAGES
 from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
 from bench.config.profile_sections import Settings
 from bench.config.provenance import installed_version
-from bench.config.settings import list_weight_locations
+from bench.config.settings import construct, list_weight_locations
 from bench.errors import ConfigError, ConflictError
 from bench.planning.estimates.pipeline_memory import name_section
 from bench.planning.grid import Grid, first_chunk_class
@@ -73,25 +74,36 @@ def describe_load_problems(methods: Collection[str], grid: Grid) -> Iterator[str
             yield from (f"{name_section(name)}: {problem}" for problem in _describe_other_versions(settings))
 
 
-def refuse_unusable_loras(grid: Grid, store: Store) -> None:
-    """Raise ConfigError if a video is still to be generated with a LoRA that would not act as it was trained.
+def refuse_unusable_pipelines(grid: Grid, catalog: Catalog, store: Store) -> None:
+    """Raise ConfigError if a video is still to be generated with an option that its pipeline lacks, or a wrong LoRA.
 
-    If the files or the packages are elsewhere, the method checks its LoRAs when it loads.
+    A LoRA is wrong if it would not act as it was trained. If the files or the packages are elsewhere, or a subclass may
+    load another pipeline, the method checks its settings when it loads.
     """
-    for name, settings in grid.methods.items():
-        if not is_pipeline(settings) or not settings.get("lora") or settings.get("python"):
+    for name, settings in grid.select_with_first_chunk(grid.methods).items():
+        if not is_pipeline(settings) or settings.get("python"):
             continue
-        records = (store.find_without_series(cell) for cell in grid.cells if cell.method == name)
+        is_start = name == FIRST_CHUNK
+        cls = first_chunk_class(catalog, grid.profile) if is_start else catalog.methods[name].cls
+        section = grid.profile.first_chunk if is_start else grid.profile.methods.get(name, {})
+        own_settings = getattr(section, "own", section)  # The built-in settings are tested, and spare the import.
+        checks_options = cls.__module__.partition(".")[0] in OUR_PACKAGES and not OPTIONS.isdisjoint(own_settings)
+        if not checks_options and not settings.get("lora"):
+            continue
+        records = (store.find_without_series(cell) for cell in grid.cells if is_start or cell.method == name)
         if all(record is not None and record.status == "ok" for record in records):
             continue
         try:
             with suppress(MissingWeightsError, ImportError):
-                check_local_loras(settings)
+                if checks_options:
+                    check_options(construct(cls, settings, name))
+                if settings.get("lora"):
+                    check_local_loras(settings)
         except ExpertError as error:
-            remedy = {"--set": {f"methods.{name}.lora_part": error.lora_part}}
-            raise ConflictError(escape_text(f"methods.{name}.{error}"), {error.purpose: remedy}) from error
+            remedy = {"--set": {f"{name_section(name)}.lora_part": error.lora_part}}
+            raise ConflictError(escape_text(f"{name_section(name)}.{error}"), {error.purpose: remedy}) from error
         except ValueError as error:
-            raise ConfigError(escape_text(f"methods.{name}.{error}")) from error
+            raise ConfigError(escape_text(f"{name_section(name)}.{error}")) from error
 
 
 def describe_missing_paths(name: str, settings: Settings, weights_dir: str) -> Iterator[str]:

@@ -13,6 +13,7 @@ import yaml
 
 from baselines.adapters.diffusers_pipeline.checks import check_arguments
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
+from baselines.adapters.diffusers_pipeline.options import check_options
 from baselines.adapters.program.command import Command
 from baselines.adapters.program.placeholders import fill_placeholders
 from bench.config.catalog import find_plugins
@@ -43,6 +44,7 @@ def test_preset_arguments_are_valid_for_the_pipeline(name: str) -> None:
     settings = resolve_settings(DiffusersVideo, strip_description(SECTIONS[name]), {"device": "cuda"}, name)
     adapter = construct(DiffusersVideo, settings, name)
     assert set(adapter.arguments) <= check_arguments(adapter.pipeline, adapter.facts, adapter.arguments, False)
+    check_options(adapter)  # Planning trusts the presets, and must not refuse one that a user has adjusted.
 
 
 @pytest.mark.slow

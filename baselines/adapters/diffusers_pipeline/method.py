@@ -46,6 +46,7 @@ from baselines.adapters.diffusers_pipeline.modular import (
     offload_models,
     select_blocks,
 )
+from baselines.adapters.diffusers_pipeline.options import check_offload_support
 from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
 from baselines.adapters.diffusers_pipeline.signature import find_pipeline_class, read_video
 from baselines.adapters.output_size import SizeRestorer
@@ -401,10 +402,7 @@ class DiffusersVideo(ConditioningMixin, ImageVaeSettings):
     def _load_modular(self, cls: Any, folder: Path, part_folders: Mapping[str, Path]) -> Any:
         if self._loras:
             raise ValueError(describe_missing_lora_loader(cls))
-        if self.offload == "sequential":
-            raise ValueError(
-                f'offload = "sequential" does not work with {self.pipeline}, which is modular: use "model"'
-            )
+        check_offload_support(self.pipeline, self.offload)
         blocks = select_blocks(cls, list_inputs(self.facts, self.arguments, bool(self.negative_prompt)))
         return load_modular_pipeline(cls, blocks, folder, part_folders, self._part_settings)
 
