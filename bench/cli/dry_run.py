@@ -143,7 +143,7 @@ def _describe_pretrained_run(work: PreparedWork, pending: PendingWork, work_plan
     yield f"{count_noun(plan.new.total(), 'video')} to generate, {num_rescored} to score again, by {workers}"
     if explanation := pending.explain_rescoring():
         yield explanation
-    yield from plan.describe()
+    yield from plan.describe(len(work_plan.list_slots()))
     yield from _describe_unusable_metrics(work)
     if without_torch := pending.skip_counts[NO_TORCH]:
         yield from predict_missing_models({}, work.grid.profile.run.weights_dir, without_torch)

@@ -103,8 +103,8 @@ class PretrainedPlan:
             rows.append((name, str(count), str(self.new[name]), str(self._rescored[name]), memory, hours))
         return detect_screen().fit_table(rows)
 
-    def describe(self) -> Iterator[str]:
-        """Yield one labelled sentence for each thing that the run needs."""
+    def describe(self, workers: int) -> Iterator[str]:
+        """Yield one labelled sentence for each thing that the run needs with this number of workers."""
         yield f"prompts: {_describe_prompts(self._grid)}"
         yield from _describe_own_first_frames(self._grid, self._catalog)
         for pipeline in self._pipelines.values():
@@ -116,8 +116,7 @@ class PretrainedPlan:
             return
         if self._grid.profile.run.device.startswith("cuda"):
             yield f"GPU memory: {self._describe_memory()}{_describe_gpus(self._machine)}"
-        is_local = not needs_other_machine(self._grid.profile.run)
-        yield f"memory: {describe_worker_ram(self._grid, self.new, compares=is_local)}"
+        yield f"memory: {describe_worker_ram(self._grid, self.new, workers)}"
         yield f"time: {self._describe_time()}"
         yield from self._describe_first_pass()
 

@@ -1,6 +1,7 @@
 """Choose the number of local workers and their GPUs, and describe that choice."""
 
 from collections.abc import Collection, Sequence
+from typing import NamedTuple
 
 from bench._system.console import count_noun, log_message
 from bench._system.devices import get_device_index, get_device_type, has_gpu_index
@@ -13,16 +14,41 @@ from bench.execution.executors.gpus import (
     Slot,
     assign_gpus,
     check_gpu_count,
-    check_gpu_index,
     count_requested_gpus,
     describe_slot,
     find_gpus,
     select_gpus,
     visible_gpus,
 )
-from bench.execution.executors.ray import choose_address
 from bench.planning.grid import Grid
 from bench.planning.hardware import GIGABYTE
+
+
+class SlotPlan(NamedTuple):
+    """The worker processes of a run on this machine, or on the one that a dry run describes.
+
+    Attributes:
+        slots: The slot of each worker.
+        num_requested: The number of workers that the settings and the GPUs allow. RAM may allow fewer.
+        full_gpus: The GPUs that are left out, because others have more room.
+    """
+
+    slots: list[Slot]
+    num_requested: int
+    full_gpus: list[Gpu]
+
+
+def plan_slots(grid: Grid, *, is_starting: bool = False) -> SlotPlan:
+    """Measure the GPUs and the RAM, and assign the workers. A mere plan may assume a machine with more GPUs."""
+    run = grid.profile.run
+    if not is_starting and needs_other_machine(run):
+        gpus = [Gpu(str(index), 0) for index in range(count_requested_gpus(run))]
+        slots = _list_requested_slots(run, gpus, gpus)
+        return SlotPlan(slots, len(slots), [])
+    gpus, free = _measure_gpus(grid)
+    slots = _list_requested_slots(run, gpus, free)
+    count = len(slots) if run.workers else count_fitting_workers(available_memory(), estimate_worker_bytes(grid))
+    return SlotPlan(slots[:count], len(slots), [gpu for gpu in gpus if free and gpu not in free])
 
 
 def choose_slots(grid: Grid) -> list[Slot]:
@@ -34,34 +60,22 @@ def choose_slots(grid: Grid) -> list[Slot]:
     run = grid.profile.run
     if run.executor != "serial" and run.device == "cuda":
         check_gpu_count(run, visible_gpus())
-    gpus, free = _measure_gpus(grid)
-    needed_bytes = max(MIN_FREE_BYTES, estimate_generation_gpu_bytes(grid))
-    for gpu in gpus:
-        if free and gpu not in free:
-            log_message(
-                f"note: {describe_slot(gpu.slot)} is not used, because the run needs {needed_bytes / GIGABYTE:.1f} GB "
-                f"of its memory, and can use {gpu.free_bytes / GIGABYTE:.1f} GB"
-            )
-    requested = _list_requested_slots(run, gpus, free)
-    slots = _fit_into_ram(grid, requested)
-    if gpus and len(slots) < len(requested):
-        workers = count_noun(len(slots), "worker")
+    plan = plan_slots(grid, is_starting=True)
+    for gpu in plan.full_gpus:
+        needed_bytes = max(MIN_FREE_BYTES, estimate_generation_gpu_bytes(grid))
+        log_message(
+            f"note: {describe_slot(gpu.slot)} is not used, because the run needs {needed_bytes / GIGABYTE:.1f} GB "
+            f"of its memory, and can use {gpu.free_bytes / GIGABYTE:.1f} GB"
+        )
+    if run.device == "cuda" and len(plan.slots) < plan.num_requested:
+        workers = count_noun(len(plan.slots), "worker")
         log_message(f"note: RAM limits the run to {workers}. It needs {describe_worker_ram(grid)}")
-    return slots
+    return plan.slots
 
 
 def find_slots_with_room(grid: Grid) -> list[Slot]:
     """Return all slots whose GPUs have room now, whatever the number of workers."""
     return _arrange_gpus(grid.profile.run, *_measure_gpus(grid))
-
-
-def plan_slots(grid: Grid) -> list[Slot]:
-    """Return the result of `choose_slots` without logging, or the requested workers if they need another machine."""
-    run = grid.profile.run
-    if needs_other_machine(run):
-        gpus = [Gpu(str(index), 0) for index in range(count_requested_gpus(run))]
-        return _list_requested_slots(run, gpus, gpus)
-    return _fit_into_ram(grid, _list_requested_slots(run, *_measure_gpus(grid)))
 
 
 def needs_other_machine(run: RunSettings) -> bool:
@@ -103,39 +117,33 @@ def _list_requested_slots(run: RunSettings, gpus: Sequence[Gpu], free: Sequence[
     return [None] * (count or max(1, count_usable_cores() // run.threads))
 
 
-def _fit_into_ram(grid: Grid, slots: list[Slot]) -> list[Slot]:
-    if grid.profile.run.workers:
-        return slots
-    return slots[: count_fitting_workers(available_memory(), estimate_worker_bytes(grid))]
-
-
-def describe_worker_ram(grid: Grid, methods: Collection[str] | None = None, *, compares: bool = True) -> str:
-    """Describe the result of `estimate_worker_bytes`, and unless a cluster is used, compare it with this machine."""
-    needed = estimate_worker_bytes(grid, methods)
-    text = f"about {needed / GIGABYTE:.0f} GB of RAM per worker (estimated)"
-    if grid.profile.run.has_remote_workers or not compares:
+def describe_worker_ram(grid: Grid, methods: Collection[str] | None = None, workers: int = 1) -> str:
+    """Describe the RAM of one worker and of all local ones. On this machine, compare it with the available RAM."""
+    run = grid.profile.run
+    each = estimate_worker_bytes(grid, methods)
+    text = f"about {each / GIGABYTE:.0f} GB of RAM per worker"
+    if run.has_remote_workers:
+        return f"{text} (estimated)"
+    text += (
+        f", or {workers * each / GIGABYTE:.0f} GB for {workers} workers (estimated)" if workers > 1 else " (estimated)"
+    )
+    if needs_other_machine(run):
         return text
     available = available_memory()
-    if available < needed:
-        return f"{text}, but only {available / GIGABYTE:.0f} GB are available, so the system may kill the worker"
+    if available < workers * each:
+        victim = "a worker. Pass a smaller --workers" if workers > 1 else "the worker"
+        return f"{text}, but only {available / GIGABYTE:.0f} GB are available, so the system may kill {victim}"
     return f"{text}; {available / GIGABYTE:.0f} GB are available"
 
 
-def describe_workers(grid: Grid, tasks: int) -> str:
-    """Describe the workers for `tasks` tasks, without starting any."""
-    run = grid.profile.run
-    if run.executor == "ray":
-        check_gpu_index(run, visible_gpus)
-        return f"workers of a Ray cluster ({choose_address(run)}): {run.workers or 'as many as fit'}"
-    if run.executor == "serial":
-        return "this process"
+def describe_slot_plan(run: RunSettings, plan: SlotPlan, tasks: int) -> str:
+    """Describe the worker processes for `tasks` tasks."""
+    slots = plan.slots[: max(1, tasks)]
     if needs_other_machine(run):
-        processes = count_noun(len(plan_slots(grid)[: max(1, tasks)]), "process", "processes")
+        processes = count_noun(len(slots), "process", "processes")
         gpus = f"{run.device}" if has_gpu_index(run.device) else count_noun(count_requested_gpus(run), "GPU")
         return f"{processes} on a machine with {gpus}. This machine has {count_noun(len(visible_gpus()), 'GPU')}"
-    requested = _list_requested_slots(run, *_measure_gpus(grid))[: max(1, tasks)]
-    slots = _fit_into_ram(grid, requested)
-    limit = ", as many as fit into the available memory" if len(slots) < len(requested) else ""
+    limit = ", as many as fit into the available memory" if len(slots) < min(tasks, plan.num_requested) else ""
     return describe_processes(slots) + limit
 
 

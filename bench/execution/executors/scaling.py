@@ -14,7 +14,7 @@ import multiprocessing
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from bench._system.console import count_noun, join_words, log_message
@@ -32,10 +32,19 @@ from bench.execution.executors.budget import (
     WorkerBudget,
 )
 from bench.execution.executors.gpu_pool import GpuPool
-from bench.execution.executors.gpus import MIN_FREE_BYTES, Gpu, Slot, find_gpus, select_gpus, visible_gpus
-from bench.execution.executors.local_workers import describe_processes, describe_workers, plan_slots
+from bench.execution.executors.gpus import (
+    MIN_FREE_BYTES,
+    Gpu,
+    Slot,
+    check_gpu_index,
+    find_gpus,
+    select_gpus,
+    visible_gpus,
+)
+from bench.execution.executors.local_workers import SlotPlan, describe_processes, describe_slot_plan, plan_slots
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import ProcessWorker
+from bench.execution.executors.ray import choose_address
 from bench.execution.executors.system_limits import Capacity, explain_reached_limits, fit_into_limits
 from bench.failures.policy import GPU_FAULTS
 from bench.planning.device_checks import may_use_device
@@ -84,7 +93,13 @@ class WorkPlan:
         """Describe the workers without starting any."""
         if self.budget:
             return f"up to {describe_processes(self.budget.assign_slots())}"
-        return describe_workers(self.grid, self.num_tasks)
+        run = self.grid.profile.run
+        if run.executor == "ray":
+            check_gpu_index(run, visible_gpus)
+            return f"workers of a Ray cluster ({choose_address(run)}): {run.workers or 'as many as fit'}"
+        if run.executor == "serial":
+            return "this process"
+        return describe_slot_plan(run, self._slot_plan, self.num_tasks)
 
     def count_active_workers(self) -> int:
         """Return how many workers will work at the same time."""
@@ -123,7 +138,12 @@ class WorkPlan:
             return self.budget.assign_slots()
         if run.executor == "serial":
             return [None]
-        return plan_slots(self.grid)[: max(1, self.num_tasks)]
+        return self._slot_plan.slots[: max(1, self.num_tasks)]
+
+    @cached_property
+    def _slot_plan(self) -> SlotPlan:
+        """The GPUs are measured once, so that all statements about this plan agree."""
+        return plan_slots(self.grid)
 
 
 def plan_work(

@@ -89,6 +89,38 @@ def test_the_workers_of_eight_gpus_fit_the_ram(bench, monkeypatch, selection, ra
         assert ("may kill the worker" in output) == (ram_gb < needed_gb)
 
 
+@pytest.mark.parametrize(("ram_gb", "fits"), [(512, True), (128, False)])
+def test_the_plan_adds_up_the_ram_of_all_workers(bench, monkeypatch, ram_gb, fits):
+    report_gpus(monkeypatch, [80] * 8)
+    monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: ram_gb * 10**9)
+    plan = bench("run --profile table1 --methods opensora --prompts 8 --dry-run --workers 8")
+    each, together = map(int, re.search(r"(\d+) GB of RAM per worker, or (\d+) GB for 8 workers", plan).groups())
+    assert together == pytest.approx(8 * each, abs=4)
+    assert ("smaller --workers" not in plan) == fits
+
+
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "svd.vae_tiling=true",
+        "svd.vae_slicing=true",
+        "svd.compile=true",
+        "svd.negative_prompt=blurry",
+        "svd.arguments.guidance_scale=3",
+        "svd.guider.guidance_scale=3",
+        "svd.parts.transformer=tuned",
+        "svd.scheduler=Euler",
+        "minimax_h3.offload=sequential",
+    ],
+)
+def test_a_dry_run_refuses_an_option_that_the_model_lacks(bench, run_command, setting):
+    model, option = re.split("[.=]", setting)[:2]
+    output = run_command(
+        f"run --profile modern --methods {model} --prompts 1 --dry-run --set methods.{setting}", code=2
+    )
+    assert f"error: methods.{model}.{option}" in output.err
+
+
 def write_weights():
     """Create the files of the first chunk and of SVD, without tensors."""
     for entry in (*required_weights("first_chunk"), *required_weights("svd")):

@@ -10,7 +10,7 @@ from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.execution.executors.budget import MAX_SCORING_WORKERS_PER_GPU, WorkerBudget
 from bench.execution.executors.gpus import Gpu, assign_gpus, check_gpu_index, find_gpus, select_gpus, visible_gpus
-from bench.execution.executors.local_workers import choose_slots, describe_workers, find_slots_with_room, plan_slots
+from bench.execution.executors.local_workers import choose_slots, describe_slot_plan, find_slots_with_room, plan_slots
 from bench.planning.grid import Grid, plan
 from tests.support.fake_gpus import report_gpus
 
@@ -60,13 +60,19 @@ def test_every_worker_sees_its_own_gpus(num_gpus, per_worker, workers, expected,
 def test_a_run_avoids_gpus_without_enough_free_memory(free_gb, options, slots, monkeypatch, capsys) -> None:
     report_gpus(monkeypatch, free_gb)
     grid = plan_run(*options, profile="paper", method="svd")
-    assert plan_slots(grid) == choose_slots(grid) == slots
+    assert plan_slots(grid).slots == choose_slots(grid) == slots
     assert capsys.readouterr().err.count("is not used, because") == (max(free_gb) > 2 * min(free_gb))
 
 
 def test_a_serial_run_can_move_to_each_gpu_with_room_and_still_sees_all(monkeypatch) -> None:
     report_gpus(monkeypatch, [70, 0.3, 70])
     assert find_slots_with_room(plan_run("device=cuda", "executor=serial")) == [None, "2,0,1"]
+
+
+def test_a_gpu_that_shares_the_hosts_memory_can_use_the_page_cache(monkeypatch) -> None:
+    report_gpus(monkeypatch, [1], is_integrated=True)
+    monkeypatch.setattr("bench._system.devices.available_memory", lambda: 100 * 10**9)
+    assert find_gpus() == [Gpu("0", 50 * 10**9)]
 
 
 def test_only_the_gpus_of_the_job_are_assigned(monkeypatch) -> None:
@@ -144,15 +150,19 @@ def test_workers_that_do_not_fit_are_refused_but_can_be_planned(num_gpus, per_wo
     grid = plan_run("device=cuda", f"gpus_per_worker={per_worker}", f"workers={workers}")
     with pytest.raises(ConfigError, match=words):
         choose_slots(grid)
-    assert len(plan_slots(grid)) == max(1, workers)
+    assert len(plan_slots(grid).slots) == max(1, workers)
 
 
 def test_a_run_fits_its_workers_into_the_available_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    def describe(*settings):
+        grid = plan_run(*settings)
+        return describe_slot_plan(grid.profile.run, plan_slots(grid), 64)
+
     monkeypatch.setattr("bench.execution.executors.local_workers.count_usable_cores", lambda: 32)
-    assert describe_workers(plan_run(), 64) == "32 processes on this machine"
+    assert describe() == "32 processes on this machine"
     monkeypatch.setattr("bench.execution.executors.local_workers.available_memory", lambda: 8 * 10**9)
-    assert describe_workers(plan_run(), 64) == "5 processes on this machine, as many as fit into the available memory"
-    assert describe_workers(plan_run("workers=16"), 64) == "16 processes on this machine"
+    assert describe() == "5 processes on this machine, as many as fit into the available memory"
+    assert describe("workers=16") == "16 processes on this machine"
 
 
 def test_gpus_are_asked_for_only_where_the_run_chooses_among_them(monkeypatch) -> None:
