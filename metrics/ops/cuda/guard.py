@@ -90,7 +90,8 @@ class KernelGuard:
         """Check the kernel that repeats a convolution after an overflow. All layers share it."""
         if device not in self._checked:
             maps, filters = _draw_maps(device, 3, [TILE_DEPTH + 2] * 2)
-            large, weight = (OVERFLOWING_SCALE * maps).split(TILE_DEPTH, dim=3), filters[:, :, :3].permute(0, 3, 1, 2)
+            large = torch.split(OVERFLOWING_SCALE * maps, TILE_DEPTH, dim=3)
+            weight = filters[:, :, :3].permute(0, 3, 1, 2)
             kernel = SplitConvolution(weight, None, 1, (1, 1), False, _create_flag())
             self.check(lambda: kernel(*large), lambda: reference.Convolution(weight)(*large))
             self._checked.add(device)
