@@ -41,6 +41,7 @@ from bench.inputs.pairing import (
     VideoNames,
     pair_videos,
 )
+from bench.inputs.playlists import refuse_segments
 from bench.inputs.prompt_lists import (
     SETTINGS_EXTENSIONS,
     ListedPrompt,
@@ -170,6 +171,8 @@ def _collect_videos(
     tables = list(filter(_is_table, paths))  # A shell glob may also match tables.
     arguments = [path for path in paths if path not in tables]
     sources = [discover_videos(path) for path in skip_empty_folders(arguments)]
+    for source in sources:
+        refuse_segments(source.videos, source.argument)
     if not sources:
         raise ConfigError("no videos to score: give video files, folders, globs, or --manifest FILE")
     if tables:
@@ -247,6 +250,7 @@ def _collect_manifest(manifest: str, prompts: str | Sequence[str], options: List
     """
     folder = absolute_path(Path(manifest).parent)
     videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest), options.has_interval)]
+    refuse_segments(video.path for video in videos)
     if not prompts:
         return attach_score_prompts(options.score_prompt, videos, "videos")
     if any(video.prompt for video in videos):

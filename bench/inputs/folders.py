@@ -21,6 +21,7 @@ from bench._system.console import escape_text, log_message
 from bench._system.portability import quote_argument, quote_folder_entries
 from bench.errors import ConfigError
 from bench.inputs.file_names import select_prompt_folders
+from bench.inputs.playlists import refuse_segments
 from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.inputs.thumbnails import drop_thumbnails
 from bench.store.file_operations import is_visible, read_error
@@ -89,6 +90,7 @@ def discover_videos(argument: str) -> DiscoveredVideos:
         raise ConfigError(f"no videos to score: nothing matches {escape_text(argument)}. Check the pattern")
     if path.suffix.lower() in ARCHIVE_EXTENSIONS and is_file(path):
         raise ConfigError(f"{escape_text(argument)} is an archive. Unpack it, and pass the folder")
+    refuse_segments(map(str, filter(is_dir, list_visible_entries(path))), argument)  # Segments may end in .m4s.
     may_hold_frames = any(
         not is_dir(entry) and entry.suffix.lower() not in TABLE_EXTENSIONS for entry in list_visible_entries(path)
     )
