@@ -194,6 +194,7 @@ def _read_and_score(
         },
         wanted=target,
         reader_revision=record.reader_revision if record.status == "ok" else READER_REVISION,
+        is_joined=record.is_joined if record.status == "ok" else reader.condition.is_joined,
         source_size=(properties.width, properties.height) if target is not None and target.width else None,
         by_position=external.by_position,
         has_unscored_frames=has_unscored_frames,

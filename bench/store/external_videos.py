@@ -17,9 +17,11 @@ from bench.store.records import Record
 from bench.store.storage_retries import retry_transient
 from generators.paths import exists, is_dir, is_file
 from metrics.decoding import DEFAULT_FPS, frame_files
+from metrics.decoding.joins import is_standard_rate
 from metrics.decoding.rates import DELAY_STEPS, with_rounding
+from metrics.decoding.reader import has_joins
 from metrics.decoding.revisions import READER_REVISION, change_since_first_revision
-from metrics.decoding.source_checks import stored_file
+from metrics.decoding.source_checks import UNEVEN_FPS_PREFIX, stored_file
 from metrics.errors import VideoError
 from metrics.features.cache import content_hash, content_name, file_hashes
 
@@ -148,10 +150,23 @@ def stated_rate(record: Record) -> float:
 
 
 def may_be_outdated(record: Record) -> bool:
-    """Return whether an earlier release may have read different frames from this video. The file is not opened."""
+    """Return whether an earlier release may have read this video differently. The file is not opened."""
+    return _may_have_other_frames(record) or _may_have_uncorrected_joins(record)
+
+
+def _may_have_other_frames(record: Record) -> bool:
     if record.status != "ok" or not record.source or record.reader_revision >= READER_REVISION:
         return False
     return is_resampled(record) or is_animated_image(record)
+
+
+def _may_have_uncorrected_joins(record: Record) -> bool:
+    if record.status != "ok" or record.is_joined is not None or is_animated_image(record):
+        return False
+    if not Path(record.source).is_absolute():  # The video is generated, or its record comes from a bundle.
+        return False
+    is_uneven = any(flag.startswith(UNEVEN_FPS_PREFIX) for flag in record.flags)
+    return bool(record.damaged) or is_uneven or is_resampled(record) or not is_standard_rate(record.fps)
 
 
 def outdated_reason(record: Record, path: Path) -> str | None:
@@ -162,13 +177,16 @@ def outdated_reason(record: Record, path: Path) -> str | None:
     """
     if not may_be_outdated(record):
         return ""
+    unknown = None if _may_have_other_frames(record) else ""  # Joins are too rare to doubt a video that is absent.
     try:
         if video_state(path) != "present" or size_on_disk(path) != record.video_bytes:
-            return None
-        return change_since_first_revision(path, record.wanted)
+            return unknown
+        if _may_have_uncorrected_joins(record) and has_joins(path):
+            return "an earlier release took the joins between chunks for damage or for another frame rate"
+        return change_since_first_revision(path, record.wanted) if _may_have_other_frames(record) else ""
     except (VideoError, OSError) as error:
         raise_if_transient(error)
-        return str(error) if isinstance(error, VideoError) and error.reason == "too-long" else None
+        return str(error) if isinstance(error, VideoError) and error.reason == "too-long" else unknown
 
 
 def is_animated_image(record: Record) -> bool:

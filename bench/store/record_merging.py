@@ -25,7 +25,8 @@ def has_new_video(stored: Record, base: Record | None) -> bool:
 
 
 def _has_same_frames(first: Record, second: Record) -> bool:
-    return (first.video_sha256, first.reader_revision) == (second.video_sha256, second.reader_revision)
+    is_read_alike = first.reader_revision == second.reader_revision and bool(first.is_joined) == bool(second.is_joined)
+    return first.video_sha256 == second.video_sha256 and is_read_alike
 
 
 def _with_concurrent_scores(record: Record, stored: Record, base: Record | None) -> Record:
@@ -50,7 +51,7 @@ def with_finished_scores(record: Record, earlier: Record) -> Record:
     if not record.chunks:
         cold = {"cold": earlier.cost["cold"]} if record.source and "cold" in earlier.cost else {}
         record = replace(record, chunks=earlier.chunks, timed_on=earlier.timed_on, cost={**record.cost, **cold})
-    if record.reader_revision != earlier.reader_revision:  # The earlier scores were computed on different frames.
+    if not _has_same_frames(record, earlier):
         return record
     others = [name for name in earlier.scores if name not in record.scores]
     scores = {**record.scores, **{name: earlier.scores[name] for name in others}}

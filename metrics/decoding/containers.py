@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import av
 import numpy as np
@@ -12,6 +12,7 @@ from av.format import Flags
 from av.stream import Disposition
 
 from metrics.decoding.color import RgbConverter
+from metrics.decoding.joins import FrameClock, is_standard_rate, mark_false_alarms, measure_joined_rate
 from metrics.decoding.orientation import make_upright
 from metrics.decoding.source_checks import (
     DEFAULT_FPS,
@@ -69,21 +70,28 @@ def read_container_frames(
     with _open_video_stream(path) as (container, stream):
         codec = stream.codec_context.codec
         condition.lossy = bool(codec.lossy or codec.name == "gif")  # GIF is limited to 256 colors
-        rate = condition.rate = _read_frame_rate(container, stream)
+        rate = _read_frame_rate(container, stream)
+        if rate and not is_standard_rate(rate):
+            packet_times, has_joins = read_packet_times(path)
+            if has_joins and packet_times and (joined_rate := measure_joined_rate(packet_times)):
+                rate, condition.is_joined = joined_rate, True
+        condition.rate = rate
         condition.pixel_aspect = float(stream.sample_aspect_ratio or 1)
         converter = RgbConverter(draft_side, color_conversion)
         corrupt_timestamps: set[int | None] = set()
+        clock = FrameClock()
         times: list[float] = []
         num_packets = 0
         end_seconds = 0.0
-        for packet in _demux_packets(container, path):
+        for packet, is_false_alarm in mark_false_alarms(_demux_packets(container, path), stream, path):
             end_seconds = max(end_seconds, _packet_end_time(packet, (packet.stream == stream) / (rate or DEFAULT_FPS)))
             if packet.stream != stream:
                 continue
             if not num_packets and _is_lossless_h264(stream, packet):
                 condition.lossy = False
             num_packets += bool(packet.size) and not packet.is_corrupt
-            if packet.is_corrupt:
+            condition.is_joined |= is_false_alarm
+            if packet.is_corrupt and not is_false_alarm:
                 corrupt_timestamps.add(packet.pts)
             try:
                 frames = packet.decode()
@@ -94,9 +102,11 @@ def read_container_frames(
                 condition.damaged += bool(
                     frame.is_corrupt or (frame.pts is not None and frame.pts in corrupt_timestamps)
                 )
+                corrupt_timestamps.discard(frame.pts)  # A later chunk may have the same timestamps.
                 if rate and frame.time is not None:
-                    times.append(frame.time)
-                    condition.seconds = frame.time - times[0]
+                    times.append(clock.advance(frame.time, is_keyframe=frame.key_frame))
+                    condition.seconds = times[-1] - times[0]
+                condition.is_joined |= clock.has_joins
                 yield _to_upright_rgb(frame, converter, path)
         condition.end_known = _is_complete(path, container, stream, num_packets, end_seconds, rate or DEFAULT_FPS)
         if rate and times and times[-1] > times[0]:
@@ -128,15 +138,33 @@ def count_packets(path: Path) -> tuple[int, bool]:
         return count, exact
 
 
-def packet_times(path: Path) -> list[float]:
-    """Return when each frame is displayed, in seconds from the first, or [] if unknown. Nothing is decoded."""
+class PacketTimes(NamedTuple):
+    """When each frame is displayed, in seconds from the first, and whether the video has joins that need correcting."""
+
+    times: list[float]
+    has_joins: bool
+
+
+def read_packet_times(path: Path) -> PacketTimes:
+    """Return the times that decoding would give, or none if a packet has no timestamp. Nothing is decoded."""
+    groups: list[list[int]] = []  # Each starts at a keyframe, where the timestamps may restart.
+    has_false_alarms = False
     with _open_video_stream(path) as (container, stream):
-        packets = (packet for packet in _demux_packets(container, path) if packet.stream == stream and packet.size)
-        stamps = [packet.pts for packet in packets if not packet.is_discard]
-        if not stamps or None in stamps:
-            return []
-        stamps.sort()
-        return [float((stamp - stamps[0]) * stream.time_base) for stamp in stamps]
+        for packet, is_false_alarm in mark_false_alarms(_demux_packets(container, path), stream, path):
+            has_false_alarms |= is_false_alarm
+            if packet.stream == stream and packet.size and not packet.is_discard:
+                if packet.pts is None:
+                    return PacketTimes([], has_false_alarms)
+                if packet.is_keyframe or not groups:
+                    groups.append([])
+                groups[-1].append(packet.pts)
+        clock = FrameClock()
+        times = [
+            clock.advance(float(stamp * stream.time_base), is_keyframe=stamp == group[0])
+            for group in groups
+            for stamp in sorted(group)
+        ]
+    return PacketTimes([time - times[0] for time in times], clock.has_joins or has_false_alarms)
 
 
 def has_transparent_first_frame(path: Path) -> bool:

@@ -79,10 +79,10 @@ def starts_transparent(path: str | Path) -> bool:
 
 def read_frame_times(path: str | Path, stated_fps: float = 0.0) -> tuple[float, list[float]]:
     """Return the frame rate and each frame's display time in seconds. `stated_fps` overrides the file's timing."""
-    from metrics.decoding.containers import packet_times
+    from metrics.decoding.containers import read_packet_times
 
     header = read_header(path)
     fps = stated_fps or header.fps or AssumedFps(DEFAULT_FPS)
     has_timestamps = source_kind(path) == "container" and not read_timeline(absolute_path(path)).repeats
-    times = packet_times(absolute_path(path)) if has_timestamps and header.fps and not stated_fps else []
+    times = read_packet_times(absolute_path(path)).times if has_timestamps and header.fps and not stated_fps else []
     return fps, times or [index / fps for index in range(header.num_frames)]

@@ -124,6 +124,8 @@ class VideoReader:
         parts = [content, "expanded" if self.condition.repeated else "", wanted.identity if wanted else ""]
         if self._color_conversion != "exact":
             parts.append(self._color_conversion)
+        if wanted and wanted.rate and has_joins(self._path):  # Their correction changes which frames are selected.
+            parts.append("joined")
         return " ".join(filter(None, parts))
 
     def frames(
@@ -158,6 +160,14 @@ class VideoReader:
             seconds = index / fps if wanted.stated_fps or self.condition.seconds is None else self.condition.seconds
             if selector.keeps(seconds):
                 yield frame
+
+
+def has_joins(path: Path) -> bool:
+    """Return whether a video consists of chunks whose joins the reader corrects. Nothing is decoded."""
+    from metrics.decoding.containers import read_packet_times
+
+    has_timestamps = source_kind(path) == "container" and not read_timeline(absolute_path(path)).repeats
+    return has_timestamps and read_packet_times(absolute_path(path)).has_joins
 
 
 def check_resampling(path: Path, fps: float, rate: float) -> None:
@@ -217,6 +227,7 @@ def _expand_held_frames(frames: Iterator[RgbFrame], timeline: Timeline, conditio
         # FFmpeg's timing of a GIF averages over held frames, and invents 10 fps if there are no delays.
         condition.rate = timeline.fps
         condition.seconds = None
+        condition.is_joined = False
         yield from repeat(frame, count)
     condition.uneven = None
     condition.pause = 0.0

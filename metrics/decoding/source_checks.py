@@ -76,6 +76,7 @@ class Condition:
         irregular: The video's frame rate and the rate it is resampled to, if the first is not a multiple of the second.
         range_guessed: Whether the floats of a NumPy file are read as -1 to 1, although few of them are negative.
         pixel_aspect: The displayed width of a stored pixel, divided by its height. Frames are not stretched by it.
+        is_joined: Whether a join of two chunks has been corrected. See `metrics.decoding.joins`.
     """
 
     damaged: int = 0
@@ -89,6 +90,7 @@ class Condition:
     pause: float = 0.0
     range_guessed: bool = False
     pixel_aspect: float = 1.0
+    is_joined: bool = False
 
     def flags(self) -> tuple[str, ...]:
         """Return short warnings to show next to the video's scores. Records store them, so keep their wording.

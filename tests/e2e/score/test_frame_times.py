@@ -2,6 +2,7 @@
 
 import shutil
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import av
@@ -18,6 +19,7 @@ from generators.api import InitialChunk, Request
 from generators.video_files import write_clip, write_images
 from metrics.decoding import read_frames
 from metrics.decoding.delays import Timeline
+from tests.support.chunked_videos import write_with_gaps
 
 MOVING = np.random.default_rng(0).integers(0, 250, (32, 32, 32, 3), np.uint8)
 FROZEN = MOVING[np.minimum(np.arange(32), 15)]
@@ -225,3 +227,19 @@ def test_size_aligns_a_video_with_a_reference_of_another_aspect_ratio(tmp_path, 
     assert record.scores["psnr"].value > 35
     gate = CliRunner().invoke(cli, f"compare out:{reference} out:{video} --reference --margin psnr=35 --fail-if-worse")
     assert gate.exit_code == 0, gate.output
+
+
+@pytest.mark.parametrize("options", [{}, {"rate": 8}])
+def test_only_joined_videos_are_scored_again_and_then_equal_the_whole_video(monkeypatch, options):
+    write_with_gaps("joined/a.mp4", 0.023)
+    write_with_gaps("whole/a.mp4", 0)
+    with monkeypatch.context() as patch:
+        patch.setattr("metrics.decoding.joins.MIN_STEADY_STEPS", 10**6)
+        bench.score(["joined", "whole"], "a wall", metrics="flickering", out="old", **options)
+    for record in records_of("old"):
+        Store("old").save(replace(record, is_joined=None))
+    bench.score(["joined", "whole"], "a wall", metrics="flickering", out="old", **options)
+    joined, whole = sorted(records_of("old"), key=lambda record: record.method)
+    assert (joined.is_joined, whole.is_joined) == (True, None)
+    assert (joined.fps, joined.flags) == (whole.fps, whole.flags)
+    assert joined.scores["flickering"].value == whole.scores["flickering"].value
