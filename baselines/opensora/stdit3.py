@@ -20,9 +20,9 @@ from baselines.networks.checkpoint_files import JsonConfig
 
 
 def grid_positions(
-    rows: int, columns: int, channels: int, scale: float, base_size: int, device: torch.device
+    rows: int, columns: int, channels: int, scale: float, base_size: int, device: torch.device, dtype: torch.dtype
 ) -> Tensor:
-    """Return float32 2D sinusoidal position embeddings [rows * columns, channels], with the column channels first.
+    """Return 2D sinusoidal position embeddings [rows * columns, channels], with the column channels first.
 
     Coordinates are divided by `scale` (the resolution relative to the training resolution). They are also normalized to
     `base_size` tokens per side, so that their range does not depend on the aspect ratio.
@@ -31,6 +31,7 @@ def grid_positions(
     """
     half = channels // 2
     frequencies = 1.0 / 10000.0 ** (torch.arange(0, half, 2, dtype=torch.float32, device=device) / half)
+    frequencies = frequencies.to(dtype).float()  # The original keeps them in a buffer, which has the model's dtype.
 
     def encode(count: int) -> Tensor:
         coordinates = torch.arange(count, dtype=torch.float32, device=device) / scale * base_size / count
@@ -39,7 +40,7 @@ def grid_positions(
 
     column_embedding = encode(columns)[None].expand(rows, -1, -1)
     row_embedding = encode(rows)[:, None].expand(-1, columns, -1)
-    return torch.cat([column_embedding, row_embedding], dim=-1).reshape(rows * columns, channels)
+    return torch.cat([column_embedding, row_embedding], dim=-1).reshape(rows * columns, channels).to(dtype)
 
 
 class FrameRotary(nn.Module):
@@ -326,9 +327,10 @@ class STDiT3(nn.Module):
         frames, rows, columns = patches.shape[2:]
         spatial_tokens = rows * columns
         scale = math.sqrt(height * width) / self.config.input_sq_size
+        base_size = round(math.sqrt(spatial_tokens))
         positions = grid_positions(
-            rows, columns, self.config.hidden_size, scale, round(math.sqrt(spatial_tokens)), patches.device
-        ).to(patches.dtype)
+            rows, columns, self.config.hidden_size, scale, base_size, patches.device, patches.dtype
+        )
         tokens = (patches.flatten(3).permute(0, 2, 3, 1) + positions).flatten(1, 2)
         return tokens, (frames, rows, columns)
 

@@ -8,7 +8,7 @@ from safetensors.torch import load_file
 from torch import Tensor
 
 from baselines.opensora.rectified_flow import guided_velocity, sample, sampling_timesteps, transform_timesteps
-from baselines.opensora.stdit3 import STDiT3, STDiT3Config, drop_duplicate_freqs
+from baselines.opensora.stdit3 import STDiT3, STDiT3Config, drop_duplicate_freqs, grid_positions
 from baselines.opensora.vae import TemporalVAE, TemporalVAEConfig
 from tests.parity.goldens import Golden, SeededGolden, assert_near, capture_outputs
 
@@ -126,3 +126,11 @@ def test_rectified_flow_without_mask() -> None:
     io = golden.io
     velocity = guided_velocity(toy_network(io, []), golden.constructor["cfg_scale"])
     golden.check("result_no_mask", sample(velocity, io["z"], None, schedule(golden), torch.randn_like))
+
+
+def test_position_frequencies_are_rounded_to_the_models_dtype() -> None:
+    """Casting the original model also casts its buffer of frequencies. Source: blocks.py, PositionEmbedding2D."""
+    positions = grid_positions(1, 45, 1152, scale=1.0, base_size=45, device=torch.device("cpu"), dtype=torch.bfloat16)
+    frequencies = (1.0 / 10000 ** (torch.arange(0, 576, 2) / 576)).bfloat16()
+    expected = torch.outer(torch.arange(45.0), frequencies).sin().bfloat16()
+    torch.testing.assert_close(positions[:, :288], expected, rtol=0, atol=2**-8)
