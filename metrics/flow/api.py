@@ -12,6 +12,12 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from torch import Tensor
 
+PAIRS_PER_BATCH = 8
+"""Maximum number of frame pairs in one of RAFT's batches."""
+
+CELL_SIDE = 8
+"""Side in pixels of the image square that one cell (spatial position) of RAFT's feature maps covers."""
+
 
 @dataclass(frozen=True)
 class FlowPairs:

@@ -7,11 +7,7 @@ import torch
 from torch import Tensor
 from torch.nn import functional
 
-MAX_SAMPLER_BATCH = 65_535
-"""Largest batch that cuDNN accepts in `grid_sample`. The correlation lookup has one batch entry per pair and cell.
-
-Source: pytorch/pytorch issue 88380.
-"""
+from metrics.ops import MAX_SAMPLER_BATCH
 
 
 class Convolution:
