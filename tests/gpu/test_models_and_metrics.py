@@ -43,23 +43,17 @@ FAST_SETTINGS: dict[str, dict[str, Any]] = {"opensora_plan": {"num_frames": 13}}
 PAPER = load_profile("paper").methods
 PAPER_MODELS = [name for name in PAPER if not name.startswith("streaming_t2v_") and not PAPER[name].is_preset]
 ABLATIONS = find_plugins().choose_methods("ablations")
-RETRIED_IN_CI = ("cogvideox_5b_i2v", "minimax_h3", "sana_video_2b", "wan22_ti2v_5b")
 
 
-def list_offload_cases(name: str) -> list[Any]:
-    """Return a preset's own `offload` option and those that retries can reach. CI runs only some of the latter."""
+def list_offload_cases(name: str) -> list[tuple[str, str]]:
+    """Return a preset's own `offload` option and those that retries can reach."""
     options = list_supported_offloads(SECTIONS[name]["pipeline"])
-    own, *retries = options[options.index(SECTIONS[name].get("offload", "none")) :]
-    marks = () if name in RETRIED_IN_CI else pytest.mark.by_hand
-    return [(name, own), *(pytest.param(name, offload, marks=marks) for offload in retries)]
+    return [(name, offload) for offload in options[options.index(SECTIONS[name].get("offload", "none")) :]]
 
 
 @pytest.mark.parametrize(
     ("name", "offload"),
-    [
-        *((name, "model") for name in (*PAPER_MODELS, *ABLATIONS)),
-        *(pytest.param(name, "sequential", marks=pytest.mark.by_hand) for name in PAPER_MODELS),
-    ],
+    [*((name, "model") for name in (*PAPER_MODELS, *ABLATIONS)), *((name, "sequential") for name in PAPER_MODELS)],
 )
 def test_paper_model_generates_on_a_gpu(name: str, offload: str) -> None:
     plugin = find_plugins().methods[REFINED.get(name, name)]

@@ -34,11 +34,6 @@ def core_cases(values, *in_core):
     return _mark_cases(values, in_core, chosen=pytest.mark.core)
 
 
-def by_hand_except(values, *in_ci):
-    """Return the values as the parameters of a slow test, of which CI runs only those `in_ci`."""
-    return _mark_cases(values, in_ci, others=pytest.mark.by_hand)
-
-
 def _mark_cases(values, chosen_values, *, chosen=(), others=()):
     assert all(value in values for value in chosen_values), f"{chosen_values} are not all among the cases"
     return [pytest.param(value, marks=chosen if value in chosen_values else others) for value in values]

@@ -17,14 +17,13 @@ from metrics.runtime.precision import inference
 from tests.support.fake_cuda import simulated_gpu
 from tests.support.moving_texture import make_moving_frames
 from tests.support.small_metrics import RAFT
-from tests.support.tiers import by_hand_except
 from tests.support.triton_interpreter import interpreted_kernels
 
 triton = pytest.importorskip("triton")
 
 MAX_SHARED_BYTES = {80: 163 * 1024, 90: 227 * 1024, 100: 227 * 1024}
 COMPILATIONS = [(80, (2, 256)), (90, (32, 256)), (100, (64, 256)), (80, (32, 64)), (90, (2, 64)), (100, (2, 32))]
-"""Compute capabilities, with numbers of outputs that select tiles. The first three cover every tile."""
+"""Compute capabilities, with numbers of outputs that select tiles."""
 
 
 def create_flag():
@@ -40,7 +39,7 @@ def long_tiles(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("compilation", by_hand_except(COMPILATIONS, *COMPILATIONS[:3]))
+@pytest.mark.parametrize("compilation", COMPILATIONS)
 def test_the_kernels_compile_and_use_tensor_cores(compilation, monkeypatch, tmp_path):
     from triton.backends.compiler import GPUTarget
 
