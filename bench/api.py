@@ -190,7 +190,8 @@ def score(
 
     Args:
         paths: Video files, folders of videos, folders of frame images, glob patterns, or a manifest. Without
-            `paths` and `manifest`, `metrics` are added to the videos in `out`, including those of `run`.
+            `paths` and `manifest`, `metrics` or `imports` are added to the videos in `out`, including those of
+            `run`.
         prompts: A prompt file, a list of prompts, or one prompt for all videos. Videos are matched to prompts by file
             name, otherwise by order.
         manifest: Instead of `paths`: a table with the columns path, prompt, method and seed.
@@ -209,7 +210,7 @@ def score(
         flow_weights: A weights file for the flow estimator.
         cache: Whether to cache flow statistics and features on disk.
         imports: Files with scores that VBench or Helios computed for these videos. Use "MODEL=FILE" if the file does
-            not identify the model.
+            not identify the model. With `accept_changes`, you state that they have scored the current videos.
         fps: The true frame rate, for files that store none or a wrong one. No frames are dropped.
         timing: A table of when each chunk was generated, with the columns video, seconds, frames and hardware.
         size: Scale and crop all videos to this resolution, given as "576x320" or (576, 320).
@@ -231,7 +232,7 @@ def score(
     from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
     from bench.planning.run_options import ScoreOptions
     from bench.planning.scoring_settings import scoring_folder
-    from bench.score_steps import score_videos
+    from bench.score_steps import import_scores, score_videos
 
     if frames is not None and frames < 2:
         raise ConfigError(f"frames={frames}: a score needs 2 frames or more")
@@ -272,6 +273,9 @@ def score(
         rate=parse_frame_rate("" if rate is None else str(rate), "rate"),
         reference=str(reference),
     )
+    if options.only_imports:
+        store, _ = import_scores(options)
+        return load(str(store))
     work, summary = score_videos(options, Progress())
     assert summary is not None
     return _log_and_load(work.store, summary)

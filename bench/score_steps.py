@@ -5,6 +5,7 @@ from pathlib import Path
 from bench._system.console import join_words, log_message, stderr_is_terminal
 from bench.config.protocol import check_protocol
 from bench.execution.external_scoring import save_chunk_times
+from bench.execution.opening_check import check_openings
 from bench.execution.phases import Progress
 from bench.execution.run import execute
 from bench.execution.run_outcome import RunSummary
@@ -17,12 +18,12 @@ from bench.planning.changed_files import refuse_changed_files
 from bench.planning.ignored_settings import refuse_ignored_score_settings
 from bench.planning.prepare import PreparedWork, check_scoring_device, prepare_scoring
 from bench.planning.reuse.origin import follow_origin
-from bench.planning.reuse.stored_grid import selects_stored_videos
+from bench.planning.reuse.stored_grid import open_stored_videos, selects_stored_videos
 from bench.planning.run_options import ScoreOptions
 from bench.planning.scoring_settings import read_prompt_requirements
 from bench.reporting.planned_warnings import log_too_few_prompts
 from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
-from bench.store.store import open_store
+from bench.store.store import Store, open_store
 from metrics.cards import metrics_for_question
 
 
@@ -80,12 +81,22 @@ def score_videos(
 
     from bench.analysis.records.imported_scores import check_imports, save_imports  # Too slow for a dry run.
 
-    check_imports(options.imports, work.store)
+    check_imports(options.imports)
     summary = execute(work, progress, is_command_line=is_command_line)
-    save_imports(options.imports, work.store)
-    for warning in save_chunk_times(timings, work.part.cells, work.store):
+    warnings = save_chunk_times(timings, work.part.cells, work.store)
+    for warning in (*warnings, *check_openings(work.part.cells, work.store)):
         log_message(f"warning: {warning}")
+    save_imports(options.imports, work.store, accepts_changes=options.accept_changes)
     return work, summary
+
+
+def import_scores(options: ScoreOptions, *, dry_run: bool = False) -> tuple[Store, int]:
+    """Store the result files of a command that `only_imports`. Return the results folder and the number of files."""
+    from bench.analysis.records.imported_scores import check_imports, save_imports
+
+    store = open_stored_videos(options)
+    check_imports(options.imports)
+    return store, save_imports(options.imports, store, accepts_changes=options.accept_changes, dry_run=dry_run)
 
 
 def _warn_of_missing_prompts(work: PreparedWork) -> None:

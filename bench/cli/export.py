@@ -21,14 +21,19 @@ from bench.errors import ConfigError, StoreError
 @click.option("--methods", default="", metavar="A,B", help="As in `report`.")
 @click.option("--prompts", default="", metavar="LIST|shared", help="As in `report`.")
 @click.option("--lossless", is_flag=True, help="Keep every pixel, with FFV1 instead of H.264. Browsers cannot play it.")
-def export(run: str | None, out: str, methods: str, prompts: str, lossless: bool) -> None:
+@click.option(
+    "--first-chunks",
+    is_flag=True,
+    help="Instead of the videos, write the shared first chunks without loss, and their last frames as PNG files.",
+)
+def export(run: str | None, out: str, methods: str, prompts: str, lossless: bool, first_chunks: bool) -> None:
     """Write the videos that the report of RUN counts as MODEL/PROMPT-INDEX.mp4.
 
     RUN defaults to the latest folder under results/. To resume, repeat the command.
     """
-    from bench.inputs.export_names import MANIFEST_FILE, PROMPTS_SUFFIX
+    from bench.inputs.export_names import FIRST_CHUNKS_FOLDER, MANIFEST_FILE, PROMPTS_SUFFIX
     from bench.reporting.terminal.steps import StepProgress
-    from bench.reporting.video_export.write import export_videos
+    from bench.reporting.video_export.write import export_first_chunks, export_videos
     from bench.store.bundles import is_bundle, is_unpacked_bundle
     from bench.store.run_to_report import find_run_to_report
     from bench.store.store import open_store
@@ -38,12 +43,19 @@ def export(run: str | None, out: str, methods: str, prompts: str, lossless: bool
     if is_bundle(run) or is_unpacked_bundle(store := open_store(run)):
         raise ConfigError(f"{escape_text(run)}: a bundle has no videos. Pass the results folder that `run` wrote")
     with closing(StepProgress("reading the results")) as progress:
-        summary = export_videos(store, Path(out), methods, prompts, progress, lossless=lossless)
+        if first_chunks:
+            summary = export_first_chunks(store, Path(out), methods, prompts, progress)
+        else:
+            summary = export_videos(store, Path(out), methods, prompts, progress, lossless=lossless)
+    noun = "first chunk" if first_chunks else "video"
     if num_videos := summary.num_written + summary.num_kept:
         kept = f", of which {summary.num_kept} were already there" if summary.num_kept else ""
-        print_output(f"{escape_text(out)}: {count_noun(num_videos, 'video')} exported{kept}.")
-        print_output(f"Their prompts are in {MANIFEST_FILE} for `score`, and in MODEL{PROMPTS_SUFFIX} for VBench.")
+        print_output(f"{escape_text(out)}: {count_noun(num_videos, noun)} exported{kept}.")
+        if first_chunks:
+            print_output(f"{FIRST_CHUNKS_FOLDER}/{MANIFEST_FILE} has their prompts, seeds and last frames.")
+        else:
+            print_output(f"Their prompts are in {MANIFEST_FILE} for `score`, and in MODEL{PROMPTS_SUFFIX} for VBench.")
     if summary.errors:
-        problem = f"{count_noun(len(summary.errors), 'video')} could not be exported. Fix the causes, and export again:"
+        problem = f"{count_noun(len(summary.errors), noun)} could not be exported. Fix the causes, and export again:"
         raise StoreError("\n".join([problem, *summary.errors]))
     store.raise_if_corrupt()

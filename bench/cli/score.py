@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
-from bench._system.console import log_message, print_output, split_commas
+from bench._system.console import count_noun, escape_text, log_message, print_output, split_commas
 from bench._system.garbage_collection import creating_long_lived_objects, skip_final_collection
+from bench._system.portability import quote_argument
 from bench.cli.command_advice import after_redo, format_command, format_retry_command
 from bench.cli.help import Command
 from bench.cli.options import (
@@ -30,11 +31,13 @@ from bench.cli.options import (
     shared_options,
 )
 from bench.config.environment import import_single_threaded_numpy
+from bench.errors import ConfigError
 
 if TYPE_CHECKING:
     from bench.execution.run_outcome import RunSummary
     from bench.planning.grid import Grid
     from bench.planning.prepare import PreparedWork
+    from bench.planning.run_options import ScoreOptions
     from bench.reporting.terminal.screen import Screen
     from bench.store.records import Record
     from bench.store.store import Store
@@ -205,7 +208,8 @@ def score(
 
     PATHS are video files, folders of videos, folders of frame images, or glob patterns. Each folder of videos counts
     as one model. The scores are added to the results folder --out. Run the same command again to resume.
-    Omitted options are inherited from that folder. Without PATHS, --metrics are added to the videos that it has.
+    Omitted options are inherited from that folder. Without PATHS, --metrics or --import are added to the videos that
+    it has. With --import, --accept-changes states that the files have scored the current videos.
     """
     with creating_long_lived_objects():
         import_single_threaded_numpy()
@@ -230,6 +234,9 @@ def score(
         cache=not (no_cache or dry_run),
         **fold_run_settings(options),
     )
+    if score_options.only_imports:
+        _import_scores(score_options, json_path, dry_run=dry_run)
+        return
     if json_path is not None:
         inputs = [*options["paths"], options["manifest"], options["prompts"], *options["imports"]]
         check_output(json_path, SCORES_JSON, made=Path(score_options.out), inputs=inputs)
@@ -258,6 +265,21 @@ def score(
     print_output(format_pairs(work.part, work.pairs))
     for line in describe_dry_run(work):
         print_output(line)
+
+
+def _import_scores(options: ScoreOptions, json_path: Path | None, *, dry_run: bool) -> None:
+    """Store the files of `--import`, and score no video."""
+    from bench.score_steps import import_scores
+
+    if json_path is not None:
+        raise ConfigError("--json writes the scores that a command measures. Remove it, or add --metrics NAME")
+    store, num_files = import_scores(options, dry_run=dry_run)
+    files = count_noun(num_files, "result file")
+    if dry_run:
+        print_output(escape_text(f"{store}: {files} would be imported."))
+    else:
+        print_output(escape_text(f"{store}: {files} imported."))
+        print_output(escape_text(f"Next: python -m bench report {quote_argument(str(store))}"))
 
 
 def _format_with_paths(replacements: Mapping[str, Sequence[str]]) -> str:

@@ -21,7 +21,8 @@ from bench.inputs.embedded import (
     attach_metadata,
     check_embedded_prompts,
 )
-from bench.inputs.export_names import MANIFEST_FILE, RECEIPTS_FOLDER
+from bench.inputs.export_names import MANIFEST_FILE
+from bench.inputs.export_receipts import RECEIPTS_FOLDER
 from bench.inputs.extra_columns import ID_COLUMN, format_extra_value, merge_extra_columns
 from bench.inputs.folders import (
     DiscoveredVideos,

@@ -4,17 +4,21 @@ Source: VBench fd18b3d, `build_full_info_json` in `vbench/__init__.py`, and `vbe
 """
 
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import count
 
 from bench._system.console import normalize_nfc
-from bench._system.grouping import group_by
 from bench.config.prompt import Prompt
+from bench.inputs.export_receipts import identify_sample
 from bench.inputs.known_lists import compute_short_hashes, load_known_lists
+from bench.store.export_log import ExportedName
 from bench.store.records import Record
 
-MANIFEST_FILE, PROMPTS_SUFFIX, RECEIPTS_FOLDER = "manifest.jsonl", ".prompts.json", ".export"
-"""The entries of an export beside the folders of its models."""
+MANIFEST_FILE, PROMPTS_SUFFIX = "manifest.jsonl", ".prompts.json"
+"""The lists of an export beside the folders of its models."""
+
+FIRST_CHUNKS_FOLDER = "first-chunks"
+"""The folder of `export --first-chunks`. No model's name has a hyphen."""
 
 MAX_STEM_BYTES = 220
 """Of a name's 255 bytes, the rest is left for the numbers and for the suffixes of VBench-Long's clips.
@@ -49,39 +53,72 @@ def make_stem(text: str) -> str:
     return stem.encode()[:MAX_STEM_BYTES].decode(errors="ignore").rstrip() or "prompt"
 
 
-def name_videos(records: Sequence[Record], *, is_case_sensitive: bool) -> dict[str, str]:
-    """Return the file name of each record's video, by key. All models use the same name for a prompt.
+def get_stem(name: str) -> str:
+    """Return the part of an exported name that stands for the prompt."""
+    return name.rpartition("-")[0]
+
+
+def name_videos(
+    records: Sequence[Record],
+    earlier: Iterable[ExportedName] = (),
+    occupied: Iterable[ExportedName] = (),
+    *,
+    is_case_sensitive: bool,
+) -> dict[str, str]:
+    """Return the file name of each record's video, by key. All models use the same stem for a prompt.
+
+    A prompt and seed keep their earlier name. The other videos get the lowest free indices, in the order of the seeds.
 
     Args:
         records: All records of the run, so that a selection changes no name. A failed video leaves its index unused.
+        earlier: The names from earlier exports. If two contradict each other, the first one counts.
+        occupied: The other videos that stay in the output folder.
         is_case_sensitive: Whether the output folder distinguishes names that differ only in case.
     """
-    samples = group_by(records, lambda record: (record.method, format_vbench_prompt(record.prompt)))
-    stems = _assign_stems(dict.fromkeys(text for _, text in samples), is_case_sensitive=is_case_sensitive)
-    return {
-        record.key: f"{stems[text]}-{index}.mp4"
-        for (_, text), own in samples.items()
-        for index, record in enumerate(sorted(own, key=lambda record: record.seed))
-    }
+    taken: set[tuple[str, str]] = set()
+
+    def claim(method: str, name: str) -> bool:
+        path = (method, name if is_case_sensitive else _fold(name))
+        is_free = path not in taken
+        taken.add(path)
+        return is_free
+
+    for entry in occupied:
+        claim(entry.method, entry.name)
+    by_sample = {(record.method, identify_sample(record)): record for record in records}
+    names: dict[str, str] = {}
+    for entry in earlier:
+        record = by_sample.get((entry.method, entry.sample))
+        if record and record.key not in names and entry.name.endswith(".mp4") and claim(entry.method, entry.name):
+            names[record.key] = entry.name
+
+    texts = {record.key: format_vbench_prompt(record.prompt) for record in records}
+    earlier_stems = {texts[key]: get_stem(name) for key, name in names.items()}
+    stems = _assign_stems(dict.fromkeys(texts.values()), earlier_stems, is_case_sensitive=is_case_sensitive)
+    for record in sorted(records, key=lambda record: record.seed):
+        if record.key not in names:
+            candidates = (f"{stems[texts[record.key]]}-{index}.mp4" for index in count())
+            names[record.key] = next(name for name in candidates if claim(record.method, name))
+    return names
 
 
-def list_exported_paths(records: Sequence[Record]) -> dict[str, set[str]]:
+def list_exported_paths(records: Sequence[Record], earlier: Sequence[ExportedName]) -> dict[str, set[str]]:
     """Return the paths that `export` gives each generated video of a whole run on any file system, by key."""
-    variants = [name_videos(records, is_case_sensitive=is_case_sensitive) for is_case_sensitive in (True, False)]
-    generated = [record for record in records if not record.source and not record.joined_from]
+    variants = [name_videos(records, earlier, is_case_sensitive=is_sensitive) for is_sensitive in (True, False)]
+    generated = [record for record in records if record.is_generated_here]
     return {record.key: {f"{record.method}/{names[record.key]}" for names in variants} for record in generated}
 
 
-def _assign_stems(texts: Collection[str], *, is_case_sensitive: bool) -> dict[str, str]:
-    """Return a distinct stem for each prompt. Of those that collide, a prompt that needs no change keeps its name.
+def _assign_stems(texts: Collection[str], earlier: Mapping[str, str], *, is_case_sensitive: bool) -> dict[str, str]:
+    """Return a distinct stem for each prompt. Of new ones that collide, a prompt that needs no change keeps its name.
 
     Names that differ only in case collide when they are copied to macOS or Windows. VBench's own list has such a pair,
     which its standard mode finds only by the exact names, so published prompts keep them where possible.
     """
     published = {short_hash for known in load_known_lists() for short_hash in known.short_hashes}
-    stems: dict[str, str] = {}
-    taken: set[str] = set()
-    for text in sorted(texts, key=lambda text: make_stem(text) != text):
+    stems = dict(earlier)
+    taken = set(map(_fold, stems.values()))
+    for text in sorted((text for text in texts if text not in earlier), key=lambda text: make_stem(text) != text):
         stem = make_stem(text)
         needs_exact_name = is_case_sensitive and stem == text and published.issuperset(compute_short_hashes([text]))
         if _fold(stem) in taken and not needs_exact_name:

@@ -84,6 +84,12 @@ class ScoreOptions:
             raise ConfigError("--redo mixed generates videos, so pass it to `run`. `score` accepts failed and all")
 
     @property
+    def only_imports(self) -> bool:
+        """True if the command names result files, but neither videos nor anything to compute for the stored ones."""
+        work = (self.paths, self.manifest, self.metrics, self.reference, self.timing, self.redo)
+        return bool(self.imports) and not any(work)
+
+    @property
     def describes_videos(self) -> bool:
         """True if an option would give stored videos another model, prompt or format, or replace their records."""
         labels = (self.method, self.title, self.prompts, self.names, self.score_prompt, self.switch_every)

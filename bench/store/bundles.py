@@ -41,7 +41,7 @@ DISK_ERRORS = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EROFS, errno.EACCE
 LISTING_FILE = "bundle.json"
 """The file in a bundle that lists the hashes of all other files."""
 
-RECORD_FILES = re.compile(r"(^|/)(bundle\.json|run\.json|cells/.+|reviews/.+)$")
+RECORD_FILES = re.compile(r"(^|/)(bundle\.json|run\.json|cells/.+|exports/.+|reviews/.+)$")
 """The names of the files that `open_records` needs."""
 
 

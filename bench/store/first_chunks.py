@@ -11,7 +11,7 @@ The first pending file stays until the chunk is complete, so all writers in step
 file is never unpacked. Any writer can finish for one that was killed, and a corrupt chunk is replaced in the same way.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -24,6 +24,7 @@ from bench.store.backends import Folder
 from bench.store.ffv1 import encode_video, frames_digest, read_whole_video
 from bench.store.file_operations import list_visible, make_folders, read_bytes, write_bytes
 from bench.store.json_files import check_format, encode_json, read_json
+from bench.store.records import Record
 from generators.api import Frames, InitialChunk
 
 START_FORMAT = 1
@@ -91,6 +92,15 @@ class FirstChunks:
         """Like `list_digests`, but by key."""
         digests = {key: self.read_metadata(key).get("sha256") for key in self.list_keys()}
         return {key: digest for key, digest in digests.items() if isinstance(digest, str)}
+
+    def find_continued(self, records: Iterable[Record]) -> dict[tuple[str, int], tuple[str, Record]]:
+        """Return the key of each prompt's and seed's stored first chunk, with the first record that has received it."""
+        keys = {digest: key for key, digest in self.read_digests().items()}
+        chunks: dict[tuple[str, int], tuple[str, Record]] = {}
+        for record in records:
+            if record.start in keys:
+                chunks.setdefault((record.prompt_key, record.seed), (keys[record.start], record))
+        return chunks
 
     def export(self, key: str, new_key: str) -> dict[str, Callable[[], bytes]]:
         """Return a function that reads each file of a first chunk, by the file's name in a bundle.

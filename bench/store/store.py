@@ -22,6 +22,7 @@ from bench.store.backends import Folder, ObjectStorage
 from bench.store.cell import Cell
 from bench.store.cell_names import format_cell_name
 from bench.store.coordination import Coordination
+from bench.store.export_log import ExportLog
 from bench.store.external_videos import (
     HashedFiles,
     may_be_uncompressed,
@@ -74,6 +75,7 @@ class Store:
     Attributes:
         coordination: The locks and the files through which writers tell each other what they are doing.
         first_chunks, joined_previews: The shared first chunks, and the previews that `run --join` has copied.
+        export_log: The names that `export` has given the videos.
         remote_report: The report, if the run is in object storage.
         checks_video_sizes: Whether a record counts as corrupt if its generated video is missing or truncated. A command
             that cannot regenerate the video turns this off, so that the record keeps its scores.
@@ -87,6 +89,7 @@ class Store:
         self.coordination = Coordination(self._files)
         self.first_chunks = FirstChunks(self._files)
         self.joined_previews = JoinedPreviews(self._files)
+        self.export_log = ExportLog(self._files)
         self.remote_report = RemoteReport(self._files)
         self.redactor = RecordRedactor()
         self.checks_video_sizes = True

@@ -19,6 +19,22 @@ WOBBLE = MetricInfo("wobble", "Wobble", "px", "lower", "1")
 SCORES_FOLDER = "results/scores"
 """The default results folder of `score`."""
 
+SCROLL_PLUGIN = """
+from dataclasses import dataclass
+
+import numpy as np
+
+from generators.api import method
+
+
+@method(name="scroll", title="Scroll", paper="", license="none", continues_start=False, reads_start=False)
+@dataclass
+class Scroll:
+    def generate(self, request, start):
+        image = np.random.default_rng(request.seed).integers(0, 256, (request.height, request.width, 3), np.uint8)
+        yield from np.split(np.stack([np.roll(image, index, 1) for index in range(request.num_frames)]), 2)
+"""
+
 
 def info(name: str, methods: Sequence[str], *, prompts: Sequence[Prompt] = PROMPTS, frames: int = 24) -> RunInfo:
     return RunInfo(

@@ -4,20 +4,20 @@ A saved file is assigned to a model before folders are merged, because two folde
 models. Its scores are added after the merge, because the shards of a run share their models.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from pathlib import Path
 from typing import NamedTuple
 
 from bench._system.console import join_words, log_message, muted_messages
 from bench._system.grouping import group_by
 from bench._system.portability import parse_stored_path
 from bench.analysis.inline_code import without_backticks
+from bench.analysis.records.export_history import ExportHistory
 from bench.analysis.records.imported_lengths import omit_imports_of_longer_files
+from bench.analysis.records.outdated_imports import GivenFile, select_current_files
 from bench.analysis.records.results_folder import RunRecords, read_results_folder
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.errors import ConfigError
-from bench.inputs.export_names import list_exported_paths
 from bench.inputs.method_names import make_method_name
 from bench.inputs.result_files.arguments import expand_imports
 from bench.inputs.result_files.import_warnings import (
@@ -54,30 +54,17 @@ def _find_models(names: Iterable[str], run: RunRecords) -> dict[str, _Model]:
     return {name: _Model(own, select_finished(run.records, own) or run.records) for name, own in current.items()}
 
 
-def _find_exported_paths(run: RunRecords) -> ExportedPaths:
-    """Return the paths that `export` gives the generated videos.
-
-    Each folder is read as `export` reads it. The videos of other folders, or hidden ones, would shift the indices.
-    """
-    generated = {key: (store, stored) for key, (store, stored) in run.places.items() if not stored.source}
-    paths: dict[tuple[Path, str], set[str]] = {}
-    for path, store in {store.path: store for store, _ in generated.values()}.items():
-        with muted_messages():
-            folder = read_results_folder(store)
-        paths |= {(path, folder.places[key][1].key): own for key, own in list_exported_paths(folder.records).items()}
-    return {key: paths.get((store.path, stored.key), ()) for key, (store, stored) in generated.items()}
-
-
 def attach_saved_imports(run: RunRecords, store: Store) -> RunRecords:
-    """Return the run of one folder with those of its saved result files that still describe one of its models."""
+    """Return the run of one folder with its saved result files. Those of replaced videos are marked as expired."""
     imports = []
     saved_files = load_saved_results(store.path)
     models = _find_models((saved.model for saved in saved_files), run)
-    exported = _find_exported_paths(run) if saved_files else {}
+    history = ExportHistory(run)
     by_method = group_by(run.records, lambda record: record.method)
     warnings = list(describe_empty_dimensions([(models[saved.model].name, saved.results) for saved in saved_files]))
-    expired: dict[str, list[tuple[SavedResults, str]]] = {}
+    expired = []
     for saved in saved_files:
+        exported = history.find_paths(saved.results)
         try:
             owners = models[saved.model].assign(saved.results, exported)
         except ConfigError as error:
@@ -87,18 +74,37 @@ def attach_saved_imports(run: RunRecords, store: Store) -> RunRecords:
             imports.append(ModelResults("", saved.results))  # A table may also rate the models of other folders.
         videos = [record for owner in owners for record in by_method[owner.method]]
         replaced = _follow_moves(saved, store).find_replaced_video(videos) if videos else ""
-        if replaced := replaced or saved.find_reassigned_name(videos, exported):
-            expired.setdefault(videos[0].title, []).append((saved, replaced))
-        else:
-            imports += [owner._replace(time=saved.time) for owner in owners]
-    for title, files in expired.items():
-        first, replaced = files[0]
-        warnings.append(
-            f"Imported results are not shown: {first.results.file} ({title}) describes an earlier version of "
-            f"{replaced}. Import new results, and delete {join_words([saved.name for saved, _ in files])} from the "
-            "results folder."
-        )
+        replaced = replaced or saved.find_reassigned_name(videos, exported)
+        imports += [owner._replace(time=saved.time, is_expired=bool(replaced)) for owner in owners]
+        if replaced:
+            expired.append(_ExpiredFile(saved, owners, videos[0].title, replaced))
+    warnings += _describe_expired_files(expired, imports)
     return replace(run, imports=tuple(imports), import_warnings=tuple(warnings))
+
+
+class _ExpiredFile(NamedTuple):
+    """A saved file, its results by model, the title of its first model, and the name of a replaced video."""
+
+    saved: SavedResults
+    owners: Sequence[ModelResults]
+    title: str
+    video: str
+
+
+def _describe_expired_files(expired: Sequence[_ExpiredFile], imports: Sequence[ModelResults]) -> Iterator[str]:
+    """Yield a warning for each model whose expired files have dimensions that no later import has."""
+    current = _list_columns(file for file in imports if file.method and not file.is_expired)
+    missed = (file for file in expired if not _list_columns(file.owners) <= current)
+    for title, files in group_by(missed, lambda file: file.title).items():
+        yield (
+            f"Imported results are not shown: {files[0].saved.results.file} ({title}) describes an earlier version of "
+            f"{files[0].video}. Import new results, or delete {join_words([file.saved.name for file in files])} from "
+            "the results folder."
+        )
+
+
+def _list_columns(files: Iterable[ModelResults]) -> set[tuple[str, str]]:
+    return {(file.method, dimension) for file in files for dimension in file.results.means[""]}
 
 
 def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedResults | None, tuple[str, ...]]:
@@ -109,26 +115,47 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
         file states them.
 
     Raises:
-        ConfigError: An argument names no valid result file, or a file that matches no model, or another model's file.
+        ConfigError: An argument names no valid result file, or a file that matches no model, or another model's file,
+            or a file that may describe earlier videos.
     """
+    history = ExportHistory(run)
+    given, warnings = _read_given_files(run, history, arguments, accepts_changes=False)
+    return _merge_files(replace(run, import_warnings=(*run.import_warnings, *warnings)), history, given)
+
+
+def _read_given_files(
+    run: RunRecords, history: ExportHistory, arguments: Sequence[str], *, accepts_changes: bool
+) -> tuple[list[GivenFile], list[str]]:
+    """Return the files of `--import` that describe the current videos, and warnings on the others."""
+    paths = expand_imports(arguments)
+    models = _find_models((model for model, _ in paths), run)
+    files = []
+    for model, path in paths:
+        results = load_result_file(path)
+        owner = models[model] if model else models[model]._replace(name=history.find_former_owner(results))
+        files.append(GivenFile(model, path, results, owner.assign(results, history.find_paths(results))))
+    return select_current_files(files, run, history, accepts_changes=accepts_changes)
+
+
+def _merge_files(
+    run: RunRecords, history: ExportHistory, given: Sequence[GivenFile]
+) -> tuple[ImportedResults | None, tuple[str, ...]]:
     # The latest import counts, in any order of the folders.
+    run = replace(run, imports=tuple(file for file in run.imports if not file.is_expired))
     files = []
     for file in sorted(run.imports, key=lambda file: (file.time, file.results.file)):
         files += [file] if file.method else _assign_table(run, file.results)
-    given = [(model, load_result_file(path)) for model, path in expand_imports(arguments)]
-    models = _find_models((model for model, _ in given), run)
-    exported = _find_exported_paths(run) if files or given else {}
-    new_files = [file for model, results in given for file in models[model].assign(results, exported)]
+    new_files = [owner for file in given for owner in file.owners]
     folders = _list_model_folders(run) if files or new_files else {}
     mislabeled = find_wrong_files([(file.method, file.results) for file in files], folders)  # Saved files must open.
     files += new_files
     wrong = find_wrong_files([(file.method, file.results) for file in files], folders) if new_files else {}
     refuse_wrong_files({method: problem for method, problem in wrong.items() if method not in mislabeled})
-    warnings = [*run.import_warnings, *describe_empty_dimensions(given)]
+    warnings = [*run.import_warnings, *describe_empty_dimensions([(file.model, file.results) for file in given])]
     merged = None
     if files:
         info, records = with_long_dynamics(run.info, run.records)  # An import must not replace these scores.
-        matched = match_files(records, files, exported)
+        matched = match_files(records, files, history.find_paths)
         merged = merge_files(ImportedResults(info, records, {}), matched, mislabeled=mislabeled)
         merged = omit_imports_of_longer_files(merged)
         warnings += [
@@ -177,29 +204,38 @@ def _find_current_name(model: str, run: RunRecords) -> str:
     return candidates.pop() if len(candidates) == 1 else find_name(model, titles, error=ConfigError)
 
 
-def check_imports(arguments: Sequence[str], store: Store) -> None:
-    """Raise ConfigError if a file contains no valid results, or if the store cannot save imports."""
+def check_imports(arguments: Sequence[str]) -> None:
+    """Raise ConfigError if a file contains no valid results."""
     for row, path in expand_imports(arguments):
         check_scale(load_result_file(path), row)
-    if arguments and store.is_remote:
-        raise ConfigError(f"{store} is in object storage, where imports cannot be saved. Pass --import to `report`")
 
 
-def save_imports(arguments: Sequence[str], store: Store) -> None:
-    """Copy result files of other benchmarks into a results folder.
+def save_imports(
+    arguments: Sequence[str], store: Store, *, accepts_changes: bool = False, dry_run: bool = False
+) -> int:
+    """Copy result files of other benchmarks into a results folder, and return their number.
+
+    With `accepts_changes`, the user states that the files have scored the current videos.
 
     Raises:
-        ConfigError: A file does not match the videos of the run.
+        ConfigError: A file does not match the videos of the run, or may describe earlier videos.
     """
     if not arguments:
-        return
+        return 0
     run = attach_saved_imports(read_results_folder(store), store)
+    history = ExportHistory(run)
     with muted_messages():  # `check_imports` has said which files are read.
-        _, warnings = merge_imports(run, arguments)
-        files = expand_imports(arguments)
-    for warning in warnings:
+        given, omissions = _read_given_files(run, history, arguments, accepts_changes=accepts_changes)
+        _, warnings = _merge_files(replace(run, import_warnings=()), history, given)
+    for warning in (*omissions, *warnings):
         log_message(f"warning: {warning}")
-    models = _find_models((model for model, _ in files), run)
-    exported = _find_exported_paths(run)
-    for model, path in files:
-        save_results(model, path, store.path, models[model].records, models[model].name, exported)
+    if dry_run:
+        return len(given)
+    # These videos keep their names from now on, even if their export was not recorded.
+    names = (name for file in given for owner in file.owners for name in history.list_scored_names(owner))
+    store.export_log.add(dict.fromkeys(names))
+    models = _find_models((file.model for file in given), run)
+    for file in given:
+        model, exported = models[file.model], history.find_paths(file.results)
+        store.upload(save_results(file.model, file.path, store.path, model.records, model.name, exported))
+    return len(given)

@@ -7,7 +7,7 @@ reproduces the mean that its file states, or a warning explains the difference.
 Results of VBench-I2V and VBench-2.0 become columns too, but enter no protocol's table and no export.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count
 from statistics import fmean
@@ -22,6 +22,7 @@ from bench.inputs.result_files.suites import OTHER_SUITES, get_suite
 from bench.inputs.result_files.video_matching import (
     ExportedPaths,
     ModelResults,
+    NamedVideo,
     index_by_name,
     match_videos,
 )
@@ -87,14 +88,20 @@ def is_imported(score: StoredScore) -> bool:
     return score.value is not None and "imported" in score.settings
 
 
-def match_files(records: Sequence[Record], files: Sequence[ModelResults], exported: ExportedPaths) -> list[MatchedFile]:
-    """Return each file with the finished videos of its model that it describes."""
+def match_files(
+    records: Sequence[Record], files: Sequence[ModelResults], find_paths: Callable[[ResultsFile], ExportedPaths]
+) -> list[MatchedFile]:
+    """Return each file with the finished videos of its model that it describes, given the file's exported paths."""
     finished = group_by((record for record in records if record.status == "ok"), lambda record: record.method)
-    by_name = {method: index_by_name(own, exported) for method, own in finished.items()}
-    return [
-        MatchedFile(method, finished[method][0].title, results, match_videos(results, by_name[method]))
-        for method, results, _ in files
-    ]
+    indexes: dict[str, tuple[ExportedPaths, Mapping[str, Sequence[NamedVideo]]]] = {}
+    matched = []
+    for file in files:
+        videos, exported = finished[file.method], find_paths(file.results)
+        if file.method not in indexes or indexes[file.method][0] is not exported:  # A model may have many files.
+            indexes[file.method] = exported, index_by_name(videos, exported)
+        _, by_name = indexes[file.method]
+        matched.append(MatchedFile(file.method, videos[0].title, file.results, match_videos(file.results, by_name)))
+    return matched
 
 
 def _advise_removal(title: str, folders: Collection[Collection[str]]) -> str:

@@ -144,6 +144,11 @@ class ResultsFile:
         is_distinctive = any(values for dimension, values in self.videos.items() if dimension != "dynamic_degree")
         return hash(repr(self.videos)) if is_distinctive else None
 
+    def is_copy(self, other: ResultsFile) -> bool:
+        """Return whether two files come from one evaluation. If the scores may be equal by chance, the name decides."""
+        has_equal_scores = (self.means, self.videos) == (other.means, other.videos)
+        return has_equal_scores and (self.file == other.file or self.fingerprint is not None)
+
     def fits_protocols(self, dimension: str) -> bool:
         """Return whether a protocol's table may show a dimension."""
         return self.suites.get(dimension) not in OTHER_SUITES

@@ -17,6 +17,7 @@ from bench.inputs.result_files.video_matching import (
     match_videos,
     select_finished,
 )
+from bench.store.file_operations import make_folders
 from bench.store.json_files import nan_to_none, read_json, write_json
 from bench.store.records import Record
 from generators.paths import exists, list_folder
@@ -68,14 +69,17 @@ def save_results(
     records: Sequence[Record] = (),
     current_name: str = "",
     exported: ExportedPaths = MappingProxyType({}),
-) -> None:
-    """Copy the file of `--import [MODEL=]FILE` into the results folder of `records`, for later reports.
+) -> str:
+    """Copy the file of `--import [MODEL=]FILE` into the results folder of `records`, and return the copy's name there.
 
     `current_name` is the name that MODEL has in the records, if it was renamed.
     """
     content = load_content(path)
-    target = run / FOLDER / f"{hashlib.sha256(model.encode() + path.read_bytes()).hexdigest()[:16]}.json"
     results = read_results(content, path.name)
+    identity = model.encode() + path.read_bytes()
+    target = _locate_copy(run, identity)
+    if results.fingerprint is None and exists(target) and read_json(target).get("file") != results.file:
+        target = _locate_copy(run, identity + results.file.encode())  # See `ResultsFile.is_copy`.
     hashes = {}
     # A table of several models does not say which videos it describes.
     if records and len(results.means) == 1 and not results.is_empty:
@@ -87,8 +91,13 @@ def save_results(
     if exists(target):  # Repeating a command must not attach the same results to replaced videos.
         hashes |= read_json(target).get("hashes", {})
     saved = {"file": path.name, "row": model, "time": datetime.now(UTC).isoformat(), "hashes": hashes}
-    target.parent.mkdir(exist_ok=True)
+    make_folders(run, FOLDER)
     write_json(target, {**saved, "results": nan_to_none(content)})
+    return f"{FOLDER}/{target.name}"
+
+
+def _locate_copy(run: Path, identity: bytes) -> Path:
+    return run / FOLDER / f"{hashlib.sha256(identity).hexdigest()[:16]}.json"
 
 
 def _list_described(owner: ModelResults, records: Sequence[Record], exported: ExportedPaths) -> Collection[Record]:

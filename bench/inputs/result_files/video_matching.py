@@ -24,11 +24,15 @@ class NamedVideo(NamedTuple):
 
 
 class ModelResults(NamedTuple):
-    """The results of one model in a file, and the time of their import. A table of several models has no `method`."""
+    """The results of one model in a file, and the time of their import. A table of several models has no `method`.
+
+    `is_expired` marks a saved file whose videos have been replaced since.
+    """
 
     method: str
     results: ResultsFile
     time: str = ""
+    is_expired: bool = False
 
 
 def assign_results(

@@ -19,6 +19,7 @@ from dataclasses import replace
 from pathlib import Path
 from types import MappingProxyType
 
+import msgspec
 import pandas as pd
 from PIL import Image
 
@@ -39,6 +40,7 @@ from bench.reporting.figures.contact_sheets import is_contact_sheet
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.failures import PUBLIC_URL
 from bench.store.bundles import BUNDLE_FORMAT
+from bench.store.export_log import encode_log
 from bench.store.external_videos import NONFINITE_MARK
 from bench.store.file_operations import encode_text
 from bench.store.json_files import nan_to_none
@@ -102,7 +104,22 @@ def write_bundle(
         files[f"judgements/{name}"] = json.dumps(content, indent=1).encode()
     for review in anonymize_reviews(read_stored_reviews(sources)).values():
         files[review.file_name] = review.to_json().encode()
+    files |= _collect_export_log(sources)
     write_zip(files if is_compact else {**files, **collect_first_chunks(sources)}, sources.info.name, target)
+
+
+def _collect_export_log(sources: Sources) -> dict[str, bytes]:
+    """Return the file with the exported names of the videos, if they have any. It has no local paths."""
+    logs = {path: store.export_log.read() for path, store in sources.folders.items()}
+    places = ((record.method, *sources.places[record.key]) for record in sources.records if record.is_generated_here)
+    models = dict.fromkeys((method, store.path, stored.method) for method, store, stored in places)
+    entries = [
+        msgspec.structs.replace(entry, method=method, folder="")
+        for method, path, stored_method in models
+        for entry in logs[path]
+        if entry.method == stored_method
+    ]
+    return dict([encode_log(entries)]) if entries else {}
 
 
 def collect_first_chunks(sources: Sources) -> dict[str, Content]:

@@ -11,30 +11,37 @@ from bench.store.cell_names import get_key, get_method
 from bench.store.records import Record
 
 
-def select_videos(sources: Sources, methods: str, prompts: str) -> list[Record]:
-    """Return the generated videos that a report with these options counts, and log which others it has.
+def select_records(sources: Sources, prompts: str) -> Sources:
+    """Return the sources that a report with this `--prompts` counts, and log their warnings.
 
     Raises:
-        ConfigError: An option is invalid, or there is no such video.
+        ConfigError: The option is invalid.
     """
-    sources = sources.with_models(methods)
     if prompts:  # These modules import pandas, which takes longer than exporting a small run.
         from bench.analysis.loader import LoadedResults
         from bench.report_content.sections.prompt_filter import select_prompts
 
         sources = select_prompts(LoadedResults(sources), prompts).stored
     sources.log_warnings()
-    generated = [record for record in sources.records if not record.source and not record.joined_from]
+    return sources
+
+
+def list_finished_videos(sources: Sources) -> list[Record]:
+    """Return the generated videos of a table, and log which others it has."""
+    generated = [record for record in sources.records if record.is_generated_here]
     for sentence in _describe_missing(generated, sources):
         log_message(f"warning: {escape_text(sentence)}")
-    absent = [escape_text(sentence) for sentence in _describe_other_rows(sources.records)]
     videos = [record for record in generated if record.status == "ok"]
-    if not videos:
-        problem = f"{escape_text(str(sources.stores[0]))}: has no generated video to export."
-        raise ConfigError(" ".join([problem, *absent, "Pass a results folder in which `run` has finished a video"]))
-    for sentence in absent:
-        log_message(f"note: {sentence}")
+    for sentence in _describe_other_rows(sources.records) if videos else ():
+        log_message(f"note: {escape_text(sentence)}")
     return videos
+
+
+def explain_empty_export(sources: Sources) -> ConfigError:
+    """Return the error for a table without any generated video."""
+    problem = f"{sources.stores[0]}: has no generated video to export."
+    advice = "Pass a results folder in which `run` has finished a video"
+    return ConfigError(escape_text(" ".join([problem, *_describe_other_rows(sources.records), advice])))
 
 
 def describe_video(record: Record) -> str:

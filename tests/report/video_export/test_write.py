@@ -8,17 +8,18 @@ from pathlib import Path
 import av
 import numpy as np
 import pytest
+from PIL import Image
 
 from bench.config.prompt import Prompt
 from bench.inputs.collection import collect
 from bench.inputs.manifest import read_manifest
-from bench.store.ffv1 import VideoWriter
+from bench.store.ffv1 import VideoWriter, frames_digest
 from bench.store.file_operations import file_digest
 from bench.store.store import Store
-from generators.api import TextChange
+from generators.api import InitialChunk, TextChange
 from metrics.decoding.reader import read_frames
 from tests.support.protocol_runs import build_report
-from tests.support.stores import info, record
+from tests.support.stores import SCROLL_PLUGIN, info, record
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
@@ -29,22 +30,6 @@ PROMPTS = (
 )
 FPS = Fraction(30000, 1001)
 FRAMES = np.full((4, 17, 33, 3), (220, 40, 90), np.uint8)
-
-PLUGIN = """
-from dataclasses import dataclass
-
-import numpy as np
-
-from generators.api import method
-
-
-@method(name="scroll", title="Scroll", paper="", license="none", continues_start=False, reads_start=False)
-@dataclass
-class Scroll:
-    def generate(self, request, start):
-        image = np.random.default_rng(request.seed).integers(0, 256, (request.height, request.width, 3), np.uint8)
-        yield from np.split(np.stack([np.roll(image, index, 1) for index in range(request.num_frames)]), 2)
-"""
 
 
 @pytest.fixture
@@ -80,7 +65,7 @@ def test_the_default_is_tagged_h264_with_the_frame_rate_and_an_even_size(store, 
         stream = container.streams.video[0]
         codec = stream.codec_context
         assert (codec.name, codec.pix_fmt, stream.average_rate) == ("h264", "yuv420p", FPS)
-        assert (codec.colorspace, codec.color_primaries, codec.color_trc, codec.color_range) == (6, 1, 1, 1)
+        assert (codec.colorspace, codec.color_primaries, codec.color_trc, codec.color_range) == (6, 1, 13, 1)
     assert path.read_bytes().index(b"moov") < path.read_bytes().index(b"mdat")
     frames = np.concatenate(list(read_frames(path)))
     assert frames.shape == (4, 18, 34, 3)
@@ -126,6 +111,63 @@ def test_a_second_export_writes_only_what_is_missing_and_keeps_every_other_file(
     assert (len(list_videos()), len(read_manifest(Path("out/manifest.jsonl")))) == (7, 6)
 
 
+def test_the_pixels_depend_on_no_number_of_cores(store, run_command, monkeypatch):
+    frames = np.random.default_rng(0).integers(0, 256, (1, 20, 20, 3), np.uint8).repeat(8, 1).repeat(8, 2)
+    frames = np.concatenate([np.roll(frames, 30 * step, axis=1) for step in range(4)])
+    save_video(store, find_record(store, "oak", "fox"), frames)
+    for cores in (1, 8):
+        monkeypatch.setattr("bench.reporting.video_export.write.count_usable_cores", lambda cores=cores: cores)
+        run_command(f"export run --out {cores} --methods oak")
+    content = Path("1/oak/A fox-0.mp4").read_bytes()
+    assert content == Path("8/oak/A fox-0.mp4").read_bytes()
+    assert b" threads=1 " in content  # x264 stores its settings in the file.
+
+
+def test_changed_names_are_noted_for_vbench_long(store, run_command):
+    assert "VBench-Long takes its prompts from the names" in run_command("export run --out out").text
+    for video in store.load_records()[0]:
+        if video.prompt.id != "fox":
+            store.record_path(video).unlink()
+    assert "VBench-Long" not in run_command("export run --out other").text
+
+
+def test_outdated_files_are_moved_and_all_others_stay(store, run_command):
+    run_command("export run --out out")
+    for name in ("split_clip/a/a.mp4", "subject_consistency_cat_firstframes_videos/a.mp4", "mine/a.mp4"):
+        for method in ("oak", "elm"):
+            Path("out", method, name).parent.mkdir(parents=True)
+            Path("out", method, name).write_text(name)
+    run_command("export run --out out")
+    assert not Path("out/.outdated").exists()
+
+    before = {path.relative_to("out") for path in Path("out").glob("*/**/*.mp4")}
+    for method in ("oak", "elm"):
+        for prompt in PROMPTS:
+            store.record_path(find_record(store, method, prompt.id)).unlink()
+            store.save(record(method, prompt, 0.0, frames=4, status="failed", video_sha256="", scores={}))
+    assert "out/.outdated/1" in run_command("export run --out out --methods oak", code=2).text.replace("\\", "/")
+    moved = {path.relative_to("out/.outdated/1") for path in Path("out/.outdated").rglob("*.mp4")}
+    assert moved == {path for path in before if path.parts[0] == "oak" and path.parts[1] != "mine"}
+    assert {video.method for video in read_manifest(Path("out/manifest.jsonl"))} == {"elm"}
+    assert json.loads(Path("out/oak.prompts.json").read_text()) == {}
+
+
+def test_first_chunks_are_lossless_and_leave_the_videos_alone(store, run_command):
+    assert "has no first chunk" in run_command("export run --first-chunks --out out", code=2).text
+    frames = np.random.default_rng(0).integers(0, 256, FRAMES.shape, np.uint8)
+    store.first_chunks.publish("fox", InitialChunk(frames, frames), 8.0, {})
+    store.amend_record(find_record(store, "oak", "fox"), lambda video: replace(video, start=frames_digest(frames)))
+    run_command("export run --out out")
+    run_command("export run --first-chunks --out out")
+    folder = Path("out/first-chunks")
+    row = json.loads((folder / "manifest.jsonl").read_text())
+    assert (row["prompt"], row["seed"]) == ("A fox", 0)
+    assert np.array_equal(next(read_frames(folder / row["path"])), frames)
+    with Image.open(folder / row["last_frame"]) as image:
+        assert np.array_equal(image, frames[-1])
+    assert len(read_manifest(Path("out/manifest.jsonl"))) == 6
+
+
 def test_missing_videos_are_named_and_stop_no_other(store, run_command):
     store.video_path(find_record(store, "oak", "fox")).write_bytes(b"corrupt")
     store.record_path(find_record(store, "oak", "sky")).unlink()
@@ -150,7 +192,7 @@ def test_a_bundle_and_scored_videos_are_refused(store, run_command):
 @pytest.mark.slow
 @pytest.mark.usefixtures("shared_network_imports")
 def test_scoring_a_lossless_export_gives_the_same_table(run_command):
-    Path("scroll.py").write_text(PLUGIN)
+    Path("scroll.py").write_text(SCROLL_PLUGIN)
     options = "--profile mini --metrics flickering,scuts,seams --executor serial"
     run_command(f"run {options} --plugin scroll.py --methods scroll --prompts 1 --seeds 3,7 --frames 12 --out run")
     run_command("export run --lossless --out out")

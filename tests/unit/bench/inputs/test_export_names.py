@@ -6,6 +6,8 @@ import pytest
 
 from bench.config.prompt import Prompt
 from bench.inputs.export_names import name_videos
+from bench.inputs.export_receipts import identify_sample
+from bench.store.export_log import ExportedName
 from tests.support.stores import record
 
 
@@ -37,3 +39,11 @@ def test_long_prompts_leave_room_for_the_names_of_clips():
 def test_the_two_prompts_of_vbench_that_differ_in_case_keep_their_names_if_possible(is_case_sensitive, number):
     names = name_prompts("a fantasy landscape", "A fantasy landscape", is_case_sensitive=is_case_sensitive)
     assert names == ["a fantasy landscape-0.mp4", f"A fantasy landscape{number}-0.mp4"]
+
+
+def test_later_seeds_and_prompts_rename_no_video():
+    first = record("ours", Prompt("p", "a/b"), 0.0, key="first", seed=42)
+    later = [replace(first, key="seed", seed=0), replace(first, key="prompt", prompt=Prompt("q", "a b"))]
+    earlier = [ExportedName("ours", "a b-0.mp4", identify_sample(first), "")]
+    names = name_videos([*later, first], earlier, is_case_sensitive=True)
+    assert names == {"first": "a b-0.mp4", "seed": "a b-1.mp4", "prompt": "a b (2)-0.mp4"}

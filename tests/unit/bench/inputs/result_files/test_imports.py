@@ -1,6 +1,7 @@
 """An import reproduces its file's mean or says why not, and an export that is imported again gives the same table."""
 
 import json
+import shutil
 from dataclasses import replace
 from pathlib import Path
 
@@ -410,4 +411,6 @@ def test_exported_names_match_the_samples_that_export_gave_them(tmp_path):
     assert find_scores([store]) == expected
     add_sample(store, "oak", 1)
     add_sample(store, "oak", 2)
-    assert find_scores([store]) == {}, "the index 2 now belongs to another video"
+    assert find_scores([store]) == expected, "an imported video keeps its name"
+    shutil.rmtree(store.path / "exports")
+    assert find_scores([store]) == {}, "without that record, the index 2 belongs to another video"

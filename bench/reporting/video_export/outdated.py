@@ -1,0 +1,51 @@
+"""Decide which videos of an earlier export no longer belong to the models of a run."""
+
+from collections.abc import Collection, Mapping, Sequence
+
+from bench._system.grouping import group_by
+from bench.analysis.records.sources import Sources
+from bench.identity.comparison import list_differences
+from bench.inputs.export_receipts import ExportedVideo, identify_sample
+from bench.store.cell_names import get_key, get_method
+from bench.store.records import Record
+from bench.store.run_info import list_video_sets
+
+
+def find_model_versions(sources: Sources) -> dict[str, str]:
+    """Return the hash of each generated model's settings and code. It is "" if an earlier release planned the model."""
+    video_sets = list_video_sets(sources.stores[0].info())
+    by_key = {key: video_set.version for video_set in video_sets for key in video_set.keys}
+    return {get_method(cell): by_key[get_key(cell)] for cell in sources.info.cells if get_key(cell) in by_key}
+
+
+def find_outdated_videos(
+    exported: Collection[ExportedVideo], records: Sequence[Record], versions: Mapping[str, str]
+) -> list[ExportedVideo]:
+    """Return the exported videos that a run has replaced or failed, or that come from another version of their model.
+
+    Args:
+        exported: The videos in the output folder.
+        records: All records of the models, whether or not their prompts are selected.
+        versions: The version of each model to examine; see `find_model_versions`.
+    """
+    by_method = group_by(records, lambda record: record.method)
+    outdated = []
+    for method, videos in group_by(exported, lambda video: video.method).items():
+        if method in versions:
+            outdated += _find_outdated_of_model(videos, by_method.get(method, []), versions[method])
+    return outdated
+
+
+def _find_outdated_of_model(
+    videos: Sequence[ExportedVideo], records: Sequence[Record], version: str
+) -> list[ExportedVideo]:
+    current = {identify_sample(record): record.video_sha256 for record in records if record.status != "skipped"}
+    replaced = [video for video in videos if current.get(video.sample, video.source) != video.source]
+    fingerprints = next((record.fingerprints for record in records if record.fingerprints), {})
+
+    def has_other_version(video: ExportedVideo) -> bool:
+        if version and video.model_version:
+            return video.model_version != version or bool(list_differences(video.fingerprints, fingerprints))
+        return any(other.model_version == video.model_version for other in replaced)  # They were exported together.
+
+    return replaced + [video for video in videos if video.sample not in current and has_other_version(video)]
