@@ -7,6 +7,7 @@ from pathlib import Path
 
 from bench._system.console import join_words
 from bench._system.grouping import group_by
+from bench.analysis.exclusion_rules.compression_advice import advise_on_compression
 from bench.analysis.exclusion_rules.contest import Contest, Match, list_columns
 from bench.analysis.metric_names import STABILITY_METRICS
 from bench.analysis.records import mismatches
@@ -105,9 +106,9 @@ def find_other_rates(contest: Contest) -> Iterator[Match]:
 
 
 def find_other_compression(contest: Contest) -> Iterator[Match]:
-    """Match lossy beside lossless videos, in the metrics that use optical flow. No option of `score` changes that."""
+    """Match lossy beside lossless videos, in the metrics that use optical flow."""
     if (methods := _find_mismatched(contest, "coding")) and not _may_be_lossless_h264(contest.records):
-        yield _match_format(methods, "compression", _list_flow_metrics(contest), [])
+        yield _match_format(methods, "compression", _list_flow_metrics(contest), [advise_on_compression(contest)])
 
 
 def find_bars_or_judder(contest: Contest) -> Iterator[Match]:

@@ -1,6 +1,6 @@
 """The rows of the results table: one per model, with its mean scores, costs and flags."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from statistics import median_high
 from typing import Literal
@@ -21,7 +21,7 @@ from bench.analysis.ranking.digits import choose_decimals, get_usual_decimals
 from bench.analysis.results import Results
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary, has_heavy_tail
 from bench.analysis.temporal.windows import VIDEO, column_reading
-from bench.store.records import Record
+from bench.store.records import Opening, Record
 from bench.store.run_info import RunInfo, settings_of_runs
 from generators.api import MethodInfo
 from metrics.api import MetricInfo
@@ -34,6 +34,11 @@ BLOCKS: tuple[Block, ...] = ("systems", "floors", "ceiling")
 
 BLOCK_BY_GROUP: Mapping[str, Block] = {"floor": "floors", "ceiling": "ceiling"}
 """The section for a method's declared group. All other groups are regular models."""
+
+RowOpening = Literal[Opening, "unchecked", ""]
+
+OPENING_PRECEDENCE: tuple[RowOpening, ...] = ("last frame", "other", "unchecked", "chunk")
+"""A row has the first of these results that one of its videos has."""
 
 TOY_WEIGHTS_PREFIX = "mini:"
 """The prefix of the names of this project's toy weights."""
@@ -48,7 +53,7 @@ class TableRow:
         title: The name shown in tables.
         group: The model's group in the published table, or empty if it is not listed there.
         block: The section of the table.
-        own_start: True if the model generates its own first frames while others continue the shared first chunk.
+        own_start: True if others continue the shared first chunk, and this model is not known to.
         scores: The summary of each column.
         exclusions: The exclusions of the model. See `bench.analysis.exclusion_rules.rules`.
         cost: Costs by key of `COSTS`. None if not measured.
@@ -70,6 +75,7 @@ class TableRow:
         is_variant_below_rule: True for a variant that Table 1 shows below its horizontal rule. It does not compete.
         has_encoding_cuts: True if most of the cuts that SCuts counts are keyframes or repeated frames.
         has_heavy_tailed_mawe: True if its MAWE varies so much between prompts that its interval is too narrow.
+        opening: What its external videos begin with; see `_summarize_openings`. Empty for generated videos.
         has_toy_videos: True for a toy model, and for any other method that was run in the toy benchmark.
     """
 
@@ -100,6 +106,12 @@ class TableRow:
     has_encoding_cuts: bool = False
     has_heavy_tailed_mawe: bool = False
     has_toy_videos: bool = False
+    opening: RowOpening = ""
+
+    @property
+    def has_doubtful_start(self) -> bool:
+        """True if the model has `own_start`, although nothing shows that it generates its own first frames."""
+        return self.own_start and self.opening in ("unchecked", "last frame")
 
     @property
     def is_model(self) -> bool:
@@ -188,7 +200,7 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     readings = {column_reading(column.name) for column in columns}
     means = index_summaries(results.summary_with(readings), readings) if columns else {}
     heavy_tailed = _find_heavy_tailed_models(results, columns)
-    has_shared_start = any(record.start for record in records)
+    shared_starts = {record.start for record in records if record.start}
     rows = []
     for name in info.methods:
         videos = results.videos[results.videos["method"] == name]
@@ -203,13 +215,16 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
         is_generated = any(not record.source for record in finished_records)
         exclusions = select_exclusions(results.exclusions, name)
         own_records = [records[index] for index in results.indices_by_method.get(name, ())]
+        opening = _summarize_openings(own_records, shared_starts)
+        continues_start = method is None or method.continues_start or opening == "chunk"
         rows.append(
             TableRow(
                 method=name,
                 title=videos["title"].iloc[0] if len(videos) else method_title,
                 group=paper.group,
                 block=block,
-                own_start=has_shared_start and method is not None and not method.continues_start,
+                own_start=bool(shared_starts) and not continues_start,
+                opening=opening,
                 scores={column.name: means.get((column.name, name, 0), NO_SUMMARY) for column in columns},
                 exclusions=exclusions,
                 cost=cost,
@@ -236,6 +251,15 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
     decimals |= {column.name: _choose_column_decimals(rows, column) for column in columns}
     rows = [replace(row, usual_count=usual_count, largest_count=largest_count, decimals=decimals) for row in rows]
     return sorted(rows, key=lambda row: (BLOCKS.index(row.block), find_published_row(row.method).position))
+
+
+def _summarize_openings(records: Sequence[Record], shared_starts: Collection[str]) -> RowOpening:
+    """Return "chunk" if all of a model's external videos begin with one of some first chunks, or else why not."""
+    if not any(record.source for record in records):
+        return ""
+    checks = (record.opening for record in records if record.status == "ok")
+    results = {check.result if check and check.start in shared_starts else "unchecked" for check in checks}
+    return next((result for result in OPENING_PRECEDENCE if result in results), "unchecked")
 
 
 def _find_heavy_tailed_models(results: Results, columns: Sequence[MetricInfo]) -> set[str]:

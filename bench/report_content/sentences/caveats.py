@@ -31,7 +31,7 @@ from bench.formats.conversions import describe_converted_videos, describe_stretc
 from bench.identity.mixtures import describe_mixed_videos
 from bench.inputs.result_files.imports import is_measured
 from bench.inputs.toy_vocabulary import find_unknown_words
-from bench.report_content.sentences.notes import Note, make_warnings, pair_warnings
+from bench.report_content.sentences.notes import Note, make_remarks, make_warnings, pair_warnings
 from bench.report_content.sentences.phrases import format_metric_list, format_model_list
 from bench.report_content.sentences.scope import uses_toy_network
 from bench.store.records import Record
@@ -109,6 +109,7 @@ def warn_about_scores(
         ]
         yield from _format_obstacles(obstacles)
     yield from _warn_of_skipped_checks(models, columns, finished)
+    yield from _advise_on_openings(models)
 
     if not any(row.is_toy for row in models):
         has_mawe = any(column.name == MAWE for column in columns)  # `mawe_script` has the same flow.
@@ -131,6 +132,24 @@ def _format_obstacles(obstacles: Sequence[_Obstacle]) -> Iterator[Note]:
         given.update(new_advice)
         advice = f"; {', and '.join(new_advice)}" if new_advice else ""
         yield Note(f"{obstacle.finding}{advice}.", is_warning=True, caption=f"{obstacle.finding}.")
+
+
+def _advise_on_openings(models: Sequence[TableRow]) -> Iterator[Note]:
+    """Yield how the external models that may continue the shared first chunk can show it."""
+    doubtful = group_by((row for row in models if row.has_doubtful_start), lambda row: row.opening)
+    titles = {
+        opening: format_model_list([without_backticks(row.title) for row in doubtful[opening]]) for opening in doubtful
+    }
+    if "last frame" in titles:
+        yield from make_warnings(
+            f"Videos of {titles['last frame']} begin with only the last frame of the shared first chunk. Prepend the "
+            "chunk from `export --first-chunks` in place of that frame, and score them again."
+        )
+    if "unchecked" in titles:
+        yield from make_remarks(
+            f"Videos of {titles['unchecked']} were not compared with the shared first chunk. `score` does that if its "
+            "`--out` has the chunk of their prompt and seed."
+        )
 
 
 def _warn_of_skipped_checks(

@@ -24,3 +24,6 @@ LEGEND = {
     IMPORTED: f"{IMPORTED} Imported, not measured.",
 }
 """The explanation of each sign, in the order of a legend."""
+
+DOUBTFUL_START_LEGEND = f"{OWN_START} Not known to begin with the shared first chunk."
+"""The explanation of `OWN_START` in a table in which a marked model may not generate its own first frames."""

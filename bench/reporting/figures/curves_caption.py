@@ -11,7 +11,7 @@ from bench.report_content.sections.stability_curves import WindowCurves, find_sh
 from bench.report_content.sentences.caveats import warn_of_unknown_words
 from bench.report_content.sentences.formulas import cite_formulas
 from bench.report_content.sentences.scope import describe_prompt_count, describe_toys
-from bench.report_content.sentences.signs import LEGEND, OWN_START
+from bench.report_content.sentences.signs import DOUBTFUL_START_LEGEND, LEGEND, OWN_START
 from bench.report_content.sentences.unfinished import describe_unfinished
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.renderers.tex_source import escape_latex
@@ -75,7 +75,7 @@ def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points
     if any(row.broken for row in rows):
         sentences.append("A broken video counts as no better than the worst intact one.")
     if any(row.own_start for row in rows):
-        sentences.append(LEGEND[OWN_START])
+        sentences.append(DOUBTFUL_START_LEGEND if any(row.has_doubtful_start for row in rows) else LEGEND[OWN_START])
     sentences.append(explain_unranked(rows))
     sentences.append(describe_unfinished(report.rows, report.results))
     sentences.append(describe_toys(rows, metrics, report.results.records))

@@ -66,7 +66,7 @@ def format_score(row: TableRow, ranking: Ranking, *, detailed: bool = False) -> 
 def format_name(row: TableRow) -> Cell:
     """Return a model's title with its signs, and with its number of videos if it has fewer than the others."""
     own_signs = (signs.OWN_START if row.own_start else "") + (signs.UNRANKED_SIGN if row.ok and row.unranked else "")
-    return Cell(add_count_label(row.title, row.count_label), signs=own_signs)
+    return Cell(add_count_label(row.title, row.count_label), signs=own_signs, has_doubtful_start=row.has_doubtful_start)
 
 
 def format_model_name(row: TableRow) -> str:

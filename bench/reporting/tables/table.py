@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Literal, NamedTuple
 
 from bench.report_content.sentences.notes import Note
-from bench.report_content.sentences.signs import LEGEND, LOWER_BOUND
+from bench.report_content.sentences.signs import DOUBTFUL_START_LEGEND, LEGEND, LOWER_BOUND, OWN_START
 
 ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
 
@@ -35,6 +35,7 @@ class Cell:
         text: The content.
         mark: Whether it is the best or the second-best value of its column.
         signs: The keys of `LEGEND` that follow the text.
+        has_doubtful_start: Whether its `OWN_START` needs `DOUBTFUL_START_LEGEND`.
         is_lower_bound: Whether `LOWER_BOUND` precedes the text.
         interval: A confidence interval in small print, such as "[0.5, 0.7]".
         details: Further small print, such as "median 0.4".
@@ -48,6 +49,7 @@ class Cell:
     mark: Literal["best", "second", ""] = ""
     signs: str = ""
     is_lower_bound: bool = False
+    has_doubtful_start: bool = field(default=False, kw_only=True)
     interval: str = ""
     details: tuple[str, ...] = ()
     value: float | None = None
@@ -159,7 +161,9 @@ class Table:
     def legend(self) -> list[str]:
         """The explanation of each sign that occurs, followed by those of the columns."""
         used = self.used_signs
-        sentences = [self.signs.get(sign) or sentence for sign, sentence in LEGEND.items() if sign in used]
+        is_start_doubtful = any(cell.has_doubtful_start for row in self.rows for cell in row.cells)
+        legend = {**LEGEND, OWN_START: DOUBTFUL_START_LEGEND} if is_start_doubtful else LEGEND
+        sentences = [self.signs.get(sign) or sentence for sign, sentence in legend.items() if sign in used]
         return list(dict.fromkeys(filter(None, [*sentences, *(column.legend for column in self.columns)])))
 
     def add_column(self, column: Column, cells: Mapping[str, Cell]) -> Table:
