@@ -75,6 +75,7 @@ nav:
       - guides/ablation-table.md
       - guides/published-tables.md
       - guides/measure-vbench-long.md
+      - guides/export-videos.md
       - guides/add-a-metric.md
       - troubleshooting.md
       - upgrading.md

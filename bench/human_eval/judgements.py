@@ -122,10 +122,12 @@ def _read_export(path: Path, quiet: bool = False) -> dict[str, Any]:
     try:
         table = read_table(path, COLUMNS, quiet)
     except UnknownColumnsError as error:
-        raise ConfigError(f"{error}. Or pass a file that the page's blind review or comparison exported") from error
+        raise ConfigError(f"{error}. Or pass an answer file from the page's blind review or comparison") from error
     check_format(path, table.beside, JUDGEMENT_FORMAT)
     if table.beside.get("format", JUDGEMENT_FORMAT) != JUDGEMENT_FORMAT:
-        raise ConfigError(f"{path}: not judgements of version {JUDGEMENT_FORMAT!r}; export them from the page again")
+        raise ConfigError(
+            f"{path}: not judgements of version {JUDGEMENT_FORMAT!r}; save the answer file from the page again"
+        )
     answers = [{**row.columns, **row.known} for row in table.rows]
     if "format" not in table.beside:  # Another tool's `a_video` may be a file name, which must not override `a`.
         for answer, name in product(answers, CONTENT_FIELDS.values()):
@@ -249,11 +251,11 @@ def _describe_repeated_pairs(export: Export, superseded: Mapping[str, Answer]) -
         return
     has_times = all(answer.time for answer in newest)
     yield (
-        f"{_list_people(newest)} also answered {len(newest)} of these pairs in another export, and only the "
+        f"{_list_people(newest)} also answered {len(newest)} of these pairs in another answer file, and only the "
         f"{'newer answer' if has_times else 'newer answer, or without times the later import,'} counts"
     )
     yield (
-        "If the exports are from two people or on two questions, change `judge` or add a field `question` in one of "
+        "If the files are from two people or on two questions, change `judge` or add a field `question` in one of "
         "them, and import it again"
     )
 

@@ -163,7 +163,7 @@ def read_review(path: Path) -> Review | None:
     except UnicodeDecodeError as cause:
         raise ConfigError(f"{escape_text(str(path))} is not UTF-8 at byte {cause.start}. Save it as UTF-8") from cause
     except ValueError as cause:
-        raise ConfigError(f"{escape_text(str(path))}: {cause}. Export the review from the page again.") from cause
+        raise ConfigError(f"{escape_text(str(path))}: {cause}. Save the answer file from the page again.") from cause
 
 
 def _parse_review(path: Path, text: str | bytes) -> Review:

@@ -87,7 +87,7 @@ if (document.getElementById("judge-data")) {
     if (!judge.name) return "";
     if (!pair) return "No pair is left. Click “Export JSON” to save your answers in a file.";
     const hasRemovedAll = !loadAnswers().length && loadTakenBack().length;
-    return hasRemovedAll ? "Your earlier answers were removed. If you had sent them, your next export takes them back." : "";
+    return hasRemovedAll ? "Your earlier answers were removed. If you had sent them, your next answer file takes them back." : "";
   }
   // The shorter video of a pair stops at its last frame, which must not be mistaken for a freeze.
   function createLabel(side, video) {
@@ -154,7 +154,7 @@ if (document.getElementById("judge-data")) {
   function deleteAnswers() {
     const question =
       `Delete the ${countNoun(loadAnswers().length, "answer")} of ${judge.name}? ` +
-      `If they were already sent, the next export of ${judge.name} takes them back.\n\n` +
+      `If they were already sent, the next answer file of ${judge.name} takes them back.\n\n` +
       "To let another person judge, cancel and click “Change judge”.";
     if (!confirm(question)) return;
     saveAnswers([]);
