@@ -188,7 +188,7 @@ def test_delete_all_takes_back_the_imported_answers_of_the_same_judge(browser, a
     page.switch_to.alert.dismiss()
     assert read_count(page) == 2
     delete_all(page)
-    assert "your next export takes them back" in find(enter_name(page, " ANN"), "#judge-status").text
+    assert "your next answer file takes them back" in find(enter_name(page, " ANN"), "#judge-status").text
     answer(page, "b")
     assert import_answers(page, results) == ["b"]
 

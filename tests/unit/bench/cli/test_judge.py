@@ -106,7 +106,7 @@ def test_of_a_judges_answers_from_two_browsers_the_newer_counts(store, capsys, n
     assert call("judge", write_export(names[1], [2], [], **second), "--run", "out") == 0
     assert list_counted_ids(store) == counted
     notes = capsys.readouterr().err
-    assert ("also answered 1 of these pairs in another export, and only the newer" in notes) == (len(counted) == 1)
+    assert ("1 of these pairs in another answer file, and only the newer" in notes) == (len(counted) == 1)
     assert ("of which 0 count. Replaced by a newer answer: 1" in notes) == (counted == [1])
 
 

@@ -267,7 +267,7 @@ EXPORT = {"format": REVIEW_FORMAT, "reviewer": "ann", "answers": [ANSWER]}
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        (json.dumps(EXPORT)[:-9], "Export the review from the page again"),
+        (json.dumps(EXPORT)[:-9], "Save the answer file from the page again"),
         ({"name": "a package", "version": "1"}, "found 'name', 'version'"),
         ({"name": "a package"}, "pass a file that the page"),
         ({**EXPORT, "reviewer": " "}, "does not name its reviewer"),
