@@ -499,6 +499,10 @@ class Store:
             return self._files.stat(_file_name(record, ".mkv")) is not None
         return video_state(self.video_path(record)) == "present"
 
+    def get_video_time(self, record: Record) -> int:
+        """Return the time in nanoseconds at which a generated video was stored, or 0 if its file is missing."""
+        return self._files.modification_time(_file_name(record, ".mkv")) if self.has_video_file(record) else 0
+
     def prepare_video_path(self, cell: Cell) -> Path:
         """Create the folder for a cell's video, and return the path to write the video to."""
         make_folders(self.path, f"cells/{cell.method}")

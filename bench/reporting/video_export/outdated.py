@@ -1,6 +1,7 @@
 """Decide which videos of an earlier export no longer belong to the models of a run."""
 
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 
 from bench._system.grouping import group_by
 from bench.analysis.records.sources import Sources
@@ -9,6 +10,30 @@ from bench.inputs.export_receipts import ExportedVideo, identify_sample
 from bench.store.cell_names import get_key, get_method
 from bench.store.records import Record
 from bench.store.run_info import list_video_sets
+
+
+def fail_superseded_videos(sources: Sources) -> Sources:
+    """Mark the videos as failed that a `--redo all` with other code or weights has not replaced.
+
+    The run keeps such a video after an error or an interruption. An export would hide that it is of another version.
+    """
+    superseded: set[str] = set()
+    finished = (record for record in sources.records if record.status == "ok" and record.is_generated_here)
+    for videos in group_by(finished, lambda record: record.method).values():
+        redone = [record for record in videos if record.redo_id and record.failure is None]
+        if redone:
+            latest = max(redone, key=lambda record: sources.stores[0].get_video_time(sources.places[record.key][1]))
+            earlier = (record for record in videos if record.redo_id != latest.redo_id)
+            files = latest.fingerprints or {}
+            superseded.update(record.key for record in earlier if list_differences(record.fingerprints or {}, files))
+    reason = "only a video from earlier code or weights is stored. Generate it again with `run --redo all`"
+    records = (
+        replace(record, status="failed", reason=reason, video_sha256="", fingerprints=None)
+        if record.key in superseded
+        else record
+        for record in sources.records
+    )
+    return replace(sources, records=tuple(records))
 
 
 def find_model_versions(sources: Sources) -> dict[str, str]:

@@ -30,7 +30,7 @@ from bench.reporting.video_export.first_chunks import (
     write_last_frame,
 )
 from bench.reporting.video_export.folder import ExportFolder
-from bench.reporting.video_export.outdated import find_model_versions, find_outdated_videos
+from bench.reporting.video_export.outdated import fail_superseded_videos, find_model_versions, find_outdated_videos
 from bench.reporting.video_export.selection import (
     describe_video,
     explain_empty_export,
@@ -84,7 +84,7 @@ def export_videos(
         ConfigError: An option is invalid, or the run has no generated video.
         StoreError: The output folder cannot be written.
     """
-    sources = gather([store], wanted=methods)
+    sources = fail_superseded_videos(gather([store], wanted=methods))
     models = sources.with_models(methods)
     selected = select_records(models, prompts)
     videos = list_finished_videos(selected)

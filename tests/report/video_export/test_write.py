@@ -152,6 +152,20 @@ def test_outdated_files_are_moved_and_all_others_stay(store, run_command):
     assert json.loads(Path("out/oak.prompts.json").read_text()) == {}
 
 
+def test_a_video_that_a_redo_with_new_weights_has_kept_is_outdated(store, run_command):
+    def set_weights(prompt, digest, **changes):
+        video = find_record(store, "oak", prompt)
+        store.amend_record(video, lambda own: replace(own, fingerprints={"last.pt": digest}, **changes))
+
+    for prompt in PROMPTS:
+        set_weights(prompt.id, "1a")
+    set_weights("fox", "1a", redo_id="again")
+    assert "3 videos exported" in run_command("export run --out out --methods oak").text
+    set_weights("fox", "2b", redo_id="retrained")
+    assert "lacks 2 failed videos" in run_command("export run --out out --methods oak").text
+    assert list_videos() == ["oak/A fox-0.mp4"]
+
+
 def test_first_chunks_are_lossless_and_leave_the_videos_alone(store, run_command):
     assert "has no first chunk" in run_command("export run --first-chunks --out out", code=2).text
     frames = np.random.default_rng(0).integers(0, 256, FRAMES.shape, np.uint8)
