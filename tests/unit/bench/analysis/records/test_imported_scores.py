@@ -175,6 +175,5 @@ def test_folders_and_patterns_give_their_result_files_by_name(tmp_path):
 
 @pytest.mark.parametrize("path", [".", "*.json"])
 def test_a_folder_without_results_is_refused(tmp_path, path):
-    store = write_unscored_run(tmp_path / "run")
     with pytest.raises(ConfigError, match=r"has no \*eval_results|matches no result file"):
-        check_imports([f"ours={tmp_path / path}"], store)
+        check_imports([f"ours={tmp_path / path}"])
