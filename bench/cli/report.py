@@ -200,7 +200,7 @@ def report(
     """
     from bench.report_content.sections.report_options import ReportOptions
     from bench.reporting import write_report
-    from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
+    from bench.reporting.interchange.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
     from bench.reporting.terminal.file_locations import format_paths
     from bench.reporting.terminal.progress import TerminalProgress
     from bench.reporting.terminal.screen import detect_screen

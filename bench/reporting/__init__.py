@@ -48,7 +48,7 @@ def write_report(
     from bench.analysis.records.outdated_videos import refuse_changed_videos
     from bench.report_content.sections.prompt_filter import select_prompts
     from bench.report_content.sections.report_options import ReportOptions
-    from bench.reporting.export.workbook import require_openpyxl
+    from bench.reporting.interchange.workbook import require_openpyxl
     from bench.reporting.write import write_report_files
     from bench.store.output_files import BUNDLE, check_output
 

@@ -34,8 +34,6 @@ from bench.report_content.sections.result_file_lengths import (
     select_in_all_lengths,
 )
 from bench.report_content.sentences.phrases import format_range
-from bench.reporting.export import data_files
-from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
@@ -43,6 +41,8 @@ from bench.reporting.figures.table_1_curves import DATA_FILE as CURVES_FILE
 from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_window_curves
 from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.html.page import render_protocol_page
+from bench.reporting.interchange import data_files
+from bench.reporting.interchange.csv_text import format_csv
 from bench.reporting.paper_files import PROTOCOL_FILE
 from bench.reporting.progress_events import SILENT, ReportProgress
 from bench.reporting.tables.ablation_table import build_ablation_table

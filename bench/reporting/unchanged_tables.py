@@ -9,8 +9,8 @@ from bench.analysis.loader import LoadedResults
 from bench.errors import ConfigError
 from bench.report_content.sections.build import build_full_report
 from bench.report_content.sections.report_options import ReportOptions, select_frames
-from bench.reporting.export.csv_text import NUMBER_PATTERN, format_csv
-from bench.reporting.export.data_files import tabulate_results
+from bench.reporting.interchange.csv_text import NUMBER_PATTERN, format_csv
+from bench.reporting.interchange.data_files import tabulate_results
 from bench.reporting.saved_options import require_saved_options
 from bench.store.file_operations import read_bytes
 from bench.store.report_list import find_report_digests, read_digests

@@ -29,9 +29,6 @@ from bench.report_content.sections.report import Report
 from bench.report_content.sections.report_options import ReportOptions, select_frames
 from bench.report_content.sections.timelines import summarize_time_windows
 from bench.report_content.sentences.unfinished import advise_on_finishing
-from bench.reporting.export import bundle, data_files, parquet, vbench_files, workbook
-from bench.reporting.export.blind_archives import write_blind_archives
-from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
@@ -54,6 +51,9 @@ from bench.reporting.html.blind_studies import ReviewSample, choose_review_sampl
 from bench.reporting.html.evidence import write_evidence
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews, write_previews
+from bench.reporting.interchange import bundle, data_files, parquet, vbench_files, workbook
+from bench.reporting.interchange.blind_archives import write_blind_archives
+from bench.reporting.interchange.csv_text import format_csv
 from bench.reporting.paper_files import PROTOCOL_FILE, TABLE_1_FILE, list_empty_curves, list_paper_files
 from bench.reporting.progress_events import ReportProgress
 from bench.reporting.renderers.latex import to_latex

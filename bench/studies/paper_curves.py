@@ -18,8 +18,8 @@ from bench._system.console import log_message
 from bench.analysis.loader import load_results
 from bench.errors import BenchError, ConfigError
 from bench.report_content.sections.build import build_run_report
-from bench.reporting.export.data_files import tabulate_summaries
 from bench.reporting.figures.style import report_style
+from bench.reporting.interchange.data_files import tabulate_summaries
 from bench.reporting.renderers.tex_source import escape_latex
 from bench.store.bundles import is_bundle, open_records
 from bench.studies.mini_figures import save_figure

@@ -17,11 +17,11 @@ from tempfile import TemporaryDirectory
 from bench.analysis.loader import load_results
 from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError
-from bench.reporting.export.bundle import collect_first_chunks, encode_json, round_series, write_zip
-from bench.reporting.export.redact_hashes import redact_hashes
-from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import write_previews
+from bench.reporting.interchange.bundle import collect_first_chunks, encode_json, round_series, write_zip
+from bench.reporting.interchange.redact_hashes import redact_hashes
+from bench.reporting.interchange.redact_paths import create_redactor
 from bench.store.records import Record
 from bench.store.store import open_store
 

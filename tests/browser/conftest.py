@@ -19,7 +19,7 @@ import pytest
 from bench.config.prompt import Prompt
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
-from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
+from bench.reporting.interchange.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.store.ffv1 import VideoWriter
 from bench.store.file_operations import file_digest
 from bench.store.records import Record, StoredScore

@@ -16,7 +16,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
-from bench.reporting.export.csv_text import format_csv, strip_control_characters
+from bench.reporting.interchange.csv_text import format_csv, strip_control_characters
 from bench.reporting.renderers.markdown import escape_markdown
 from bench.reporting.renderers.tex_characters import SYMBOLS, find_rejected_characters
 from bench.reporting.renderers.tex_source import PREAMBLE, escape_latex

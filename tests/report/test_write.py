@@ -22,8 +22,8 @@ from bench.report_content.sections.protocol_results.table import ProtocolRow, Pr
 from bench.report_content.sections.report import Report
 from bench.report_content.sentences.footnotes import explain_flags
 from bench.report_content.sentences.notes import make_remarks
-from bench.reporting.export.csv_text import format_csv
-from bench.reporting.export.data_files import tabulate_video_scores
+from bench.reporting.interchange.csv_text import format_csv
+from bench.reporting.interchange.data_files import tabulate_video_scores
 from bench.reporting.renderers.html import format_inline_code
 from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.tex_layout import TexTable

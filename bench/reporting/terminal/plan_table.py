@@ -20,7 +20,7 @@ from bench.config.prompt import Prompt
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
 from bench.planning.reference_pairs import ReferencePairs
-from bench.reporting.export.csv_text import strip_control_characters
+from bench.reporting.interchange.csv_text import strip_control_characters
 from bench.reporting.terminal.screen import MIN_PROSE_WIDTH, detect_screen, shorten
 from bench.store.cell import Cell
 from metrics.decoding.source_checks import absolute_path

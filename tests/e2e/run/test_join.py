@@ -13,7 +13,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.resolved_settings import metric_settings
 from bench.planning.joining.metrics import is_safe_setting
-from bench.reporting.export.bundle import write_zip
+from bench.reporting.interchange.bundle import write_zip
 from bench.reporting.terminal import report_summary
 from bench.store.file_operations import file_digest
 from bench.store.first_chunks import SHARED_FIELDS

@@ -13,11 +13,11 @@ from matplotlib.text import Text
 from bench.config.prompt import Prompt
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
-from bench.reporting.export.csv_text import format_csv
 from bench.reporting.figures import saving, table_1_curves
 from bench.reporting.figures.curves_caption import write_windows_caption
 from bench.reporting.figures.table_1_curves import select_table_1_curves
 from bench.reporting.folder import ReportFolder
+from bench.reporting.interchange.csv_text import format_csv
 from bench.reporting.tables.display import with_distinct_titles
 from bench.reporting.tables.drift_cells import format_drift
 from bench.store.records import StoredScore

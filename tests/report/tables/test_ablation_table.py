@@ -14,7 +14,7 @@ from bench.errors import ConfigError
 from bench.report_content.sections.ablation import build_ablation
 from bench.report_content.sections.report_options import ReportOptions
 from bench.report_content.sentences.signs import NOT_COMPARED, SIGNIFICANT, UNRANKED_SIGN
-from bench.reporting.export.data_files import tabulate_comparisons
+from bench.reporting.interchange.data_files import tabulate_comparisons
 from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.tables.ablation_table import build_ablation_table
 from bench.store.records import StoredScore

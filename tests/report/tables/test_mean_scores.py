@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from bench.analysis.ranking import marks
-from bench.reporting.export.data_files import tabulate_mean_scores, tabulate_results
+from bench.reporting.interchange.data_files import tabulate_mean_scores, tabulate_results
 from bench.reporting.tables.paper_table import build_paper_table
 from bench.reporting.tables.scorecard_table import build_scorecard_table
 from bench.reporting.tables.table_1 import build_paper_table_1, build_table_1

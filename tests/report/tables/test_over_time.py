@@ -13,8 +13,8 @@ from bench.errors import ConfigError
 from bench.report_content.sections.build import build_full_report
 from bench.report_content.sections.problems import list_missing_results
 from bench.report_content.sections.report_options import ReportOptions
-from bench.reporting.export import data_files
-from bench.reporting.export.csv_text import format_csv
+from bench.reporting.interchange import data_files
+from bench.reporting.interchange.csv_text import format_csv
 from bench.reporting.tables.over_time import format_drift_markdown
 from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore

@@ -15,7 +15,7 @@ from bench.inputs.result_files.saved_imports import save_results
 from bench.report_content.sections.build import build_full_report
 from bench.report_content.sections.lengths import add_shorter_lengths
 from bench.report_content.sections.report_options import ReportOptions, select_frames
-from bench.reporting.export.csv_text import format_csv
+from bench.reporting.interchange.csv_text import format_csv
 from bench.reporting.saved_options import read_saved_options
 from bench.reporting.tables.protocol_table import build_paper_protocol_table, build_protocol_table, tabulate_protocol
 from bench.reporting.terminal.report_summary import format_summary

@@ -9,13 +9,13 @@ from bench.config.catalog import find_plugins
 from bench.report_content.sections.main_columns import find_variants
 from bench.report_content.sentences.detector import describe_accuracy_by_length
 from bench.report_content.sentences.notes import make_warnings
-from bench.reporting.export.data_files import tabulate_mean_scores
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import paper_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
+from bench.reporting.interchange.data_files import tabulate_mean_scores
 from bench.reporting.tables.display import arrange_for_display
 from bench.reporting.tables.table_1 import build_table_1
 from bench.reporting.terminal.report_summary import format_summary, list_summary_tables

@@ -28,9 +28,9 @@ from bench._system.portability import (
 from bench.analysis.records.sources import gather
 from bench.errors import ConfigError, StoreError
 from bench.inputs.method_names import disambiguate_folders, make_method_name
-from bench.reporting.export.bundle import write_bundle
 from bench.reporting.figures.style import create_figure, explain_missing_glyphs
 from bench.reporting.folder import ReportFolder
+from bench.reporting.interchange.bundle import write_bundle
 from bench.reporting.terminal.plan_table import format_path
 from bench.store.file_operations import find_file, read_bytes, write_text
 from bench.store.store import Store

@@ -8,9 +8,9 @@ import pytest
 from bench.analysis.records.sources import gather
 from bench.human_eval.exports import list_counted_answers
 from bench.human_eval.judgements import JUDGEMENT_FORMAT, load_exports, load_saved_judgements
-from bench.reporting.export.csv_text import format_csv
-from bench.reporting.export.data_files import tabulate_results
 from bench.reporting.folder import ReportFolder
+from bench.reporting.interchange.csv_text import format_csv
+from bench.reporting.interchange.data_files import tabulate_results
 from bench.store.reviews import REVIEW_FORMAT
 from tests.support import stores
 from tests.support.commands import call

@@ -18,8 +18,8 @@ from hypothesis import strategies as st
 
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
-from bench.reporting.export.csv_text import format_csv
-from bench.reporting.export.data_files import tabulate_results, tabulate_summaries
+from bench.reporting.interchange.csv_text import format_csv
+from bench.reporting.interchange.data_files import tabulate_results, tabulate_summaries
 from bench.store.records import Record, StoredScore, read_record, write_record
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store

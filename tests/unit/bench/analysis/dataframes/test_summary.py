@@ -9,7 +9,7 @@ from bench import load
 from bench.errors import ConfigError
 from bench.gate.gate import CompareOptions, compare_versions
 from bench.gate.runs import combine_versions
-from bench.reporting.export.data_files import tabulate_video_breaks
+from bench.reporting.interchange.data_files import tabulate_video_breaks
 from bench.reporting.terminal.scores_table import summarize_models
 from bench.store.store import Store
 from tests.support.reports import make_report, make_sources

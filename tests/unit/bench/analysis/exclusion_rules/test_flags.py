@@ -14,8 +14,8 @@ from bench.gate.runs import combine_versions
 from bench.report_content.sections.report import Report
 from bench.report_content.sections.table_1_answer import write_answer
 from bench.report_content.sentences.signs import NOT_COMPARED
-from bench.reporting.export.csv_text import format_csv
-from bench.reporting.export.data_files import tabulate_mean_scores, tabulate_results
+from bench.reporting.interchange.csv_text import format_csv
+from bench.reporting.interchange.data_files import tabulate_mean_scores, tabulate_results
 from bench.reporting.tables.mean_scores import build_scores_table
 from bench.reporting.tables.scorecard_table import build_scorecard_table
 from bench.reporting.terminal.report_summary import format_summary

@@ -17,8 +17,8 @@ from bench.human_eval.judgements import JUDGEMENT_FORMAT, fit_judgements, load_s
 from bench.human_eval.review_import import import_review
 from bench.report_content.sections.build import build_full_report
 from bench.report_content.sections.report_options import ReportOptions
-from bench.reporting.export.bundle import write_bundle
 from bench.reporting.folder import ReportFolder
+from bench.reporting.interchange.bundle import write_bundle
 from bench.reporting.write import build_data_tables
 from bench.store.reviews import REVIEW_FORMAT, read_review
 from bench.store.store import Store

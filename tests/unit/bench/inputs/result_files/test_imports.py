@@ -19,7 +19,7 @@ from bench.errors import ConfigError
 from bench.report_content.sections.build import build_full_report
 from bench.report_content.sections.report_options import ReportOptions, select_frames
 from bench.reporting import write_report
-from bench.reporting.export.vbench_files import build_vbench_files
+from bench.reporting.interchange.vbench_files import build_vbench_files
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo

@@ -13,8 +13,8 @@ from bench.report_content.sections.stability_curves import (
     summarize_windows,
 )
 from bench.report_content.sections.timelines import summarize_time_windows
-from bench.reporting.export.data_files import tabulate_segments, tabulate_summaries, tabulate_worst_windows
 from bench.reporting.figures.style import create_figure
+from bench.reporting.interchange.data_files import tabulate_segments, tabulate_summaries, tabulate_worst_windows
 from bench.reporting.tables.drift_cells import format_drift
 from bench.reporting.tables.over_time import format_drift_markdown
 from bench.store.store import Store

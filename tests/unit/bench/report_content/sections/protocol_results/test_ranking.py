@@ -14,7 +14,7 @@ from bench.analysis.stats.significance import paired_tests
 from bench.config.profile import load_profile
 from bench.inputs.result_files.saved_imports import save_results
 from bench.report_content.sections.protocol_results.answer import write_protocol_answer
-from bench.reporting.export.data_files import tabulate_comparisons, tabulate_mean_scores
+from bench.reporting.interchange.data_files import tabulate_comparisons, tabulate_mean_scores
 from bench.reporting.tables.protocol_table import build_protocol_table
 from bench.store.records import StoredScore
 from metrics.aggregation.helios import THRESHOLDS

@@ -11,7 +11,7 @@ from typing import Any, BinaryIO
 import pandas as pd
 
 from bench.errors import ConfigError
-from bench.reporting.export.csv_text import FORMULA_PREFIXES, strip_control_characters
+from bench.reporting.interchange.csv_text import FORMULA_PREFIXES, strip_control_characters
 
 WORKBOOK_FILE = "tables.xlsx"
 """File name of the workbook in the report's folder."""

@@ -37,12 +37,12 @@ from bench.human_eval.shared_answers import anonymize_exports
 from bench.inputs.tables.reader import read_table
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
-from bench.reporting.export.bundle import round_series, write_bundle, write_zip
-from bench.reporting.export.redact_paths import PathRedactor
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.page_data import to_script_json
 from bench.reporting.html.previews import compute_preview_size
 from bench.reporting.html.transcode import KEYFRAME_INTERVAL, encode_preview, wrap_rgb_frames
+from bench.reporting.interchange.bundle import round_series, write_bundle, write_zip
+from bench.reporting.interchange.redact_paths import PathRedactor
 from bench.store.bundles import unpack
 from bench.store.ffv1 import VideoWriter
 from bench.store.file_operations import file_digest

@@ -31,14 +31,14 @@ from bench.errors import CorruptFileError
 from bench.human_eval.judgements import load_exports
 from bench.human_eval.shared_answers import anonymize_exports
 from bench.report_content.scorecard.review_summary import ReviewSummary
-from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
-from bench.reporting.export.csv_text import format_csv
-from bench.reporting.export.redact_hashes import redact_hashes
-from bench.reporting.export.redact_paths import PathRedactor, create_redactor
-from bench.reporting.export.workbook import FIXED_TIMESTAMP, WORKBOOK_FILE, write_workbook
 from bench.reporting.figures.contact_sheets import is_contact_sheet
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.failures import PUBLIC_URL
+from bench.reporting.interchange.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
+from bench.reporting.interchange.csv_text import format_csv
+from bench.reporting.interchange.redact_hashes import redact_hashes
+from bench.reporting.interchange.redact_paths import PathRedactor, create_redactor
+from bench.reporting.interchange.workbook import FIXED_TIMESTAMP, WORKBOOK_FILE, write_workbook
 from bench.store.bundles import BUNDLE_FORMAT
 from bench.store.export_log import encode_log
 from bench.store.external_videos import NONFINITE_MARK

@@ -18,7 +18,7 @@ from bench.report_content.sections.protocol_results.build import protocol_row
 from bench.report_content.sections.protocol_results.lookup import find_protocol
 from bench.report_content.sections.protocol_results.values import select_videos, without_other_suites
 from bench.report_content.sections.report import Report
-from bench.reporting.export.data_files import list_video_files
+from bench.reporting.interchange.data_files import list_video_files
 from metrics.vbench.dimensions import DIMENSIONS
 
 LONG_CONSISTENCIES = frozenset({"subject_consistency_long", "background_consistency_long"})

@@ -14,8 +14,8 @@ import pytest
 from bench.human_eval.judgements import JUDGEMENT_FORMAT
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
-from bench.reporting.export.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.folder import ReportFolder
+from bench.reporting.interchange.blind_archives import COMPARISON_ARCHIVE, REVIEW_ARCHIVE
 from bench.reporting.saved_options import encode_options, read_saved_options
 from bench.store.ffv1 import VideoWriter
 from bench.store.file_operations import file_digest

@@ -17,7 +17,7 @@ from bench.analysis.dataframes.costs import video_costs
 from bench.analysis.scores import settings_hash
 from bench.analysis.temporal.windows import column_metric
 from bench.report_content.sections.report import Report
-from bench.reporting.export.data_files import list_video_files
+from bench.reporting.interchange.data_files import list_video_files
 from bench.store.records import Record
 
 PARQUET_FILE = "scores.parquet"

@@ -16,12 +16,12 @@ from typing import Any
 from bench._system.console import log_message
 from bench.analysis.results import Results
 from bench.errors import StoreError
-from bench.reporting.export.blind_videos import BlindFormat, choose_format, equalize, write_blind_video
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.blind_studies import ReviewSample, build_review_form, list_shared_texts
 from bench.reporting.html.page import render_study_page
 from bench.reporting.html.page_data import to_script_json
 from bench.reporting.html.previews import Preview, Previews, choose_strip_frames, write_in_parallel
+from bench.reporting.interchange.blind_videos import BlindFormat, choose_format, equalize, write_blind_video
 from bench.reporting.progress_events import ReportProgress
 from bench.store.records import Record
 from bench.store.reviews import make_alias, name_converted_video
