@@ -100,6 +100,7 @@ class Lab:
                 (clips / video.stem).mkdir(parents=True, exist_ok=True)
                 shutil.copy(video, clips / video.stem / f"{video.stem}_000.mp4")
         scores = {str(clip): score_pixels(next(read_frames(clip))) for clip in clips.glob("*/*.mp4")}
+        assert sorted(scores.values()) == sorted(score_pixels(next(read_frames(video))) for video in videos)
         rows = [{"video_path": path, "video_results": score} for path, score in scores.items()]
         file = Path(f"eval/{next(self.numbers):03}_eval_results.json")
         file.parent.mkdir(exist_ok=True)
@@ -139,11 +140,13 @@ def follow_advice(lab, error, *, is_current):
     return ("eval",)
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 5))])
-def test_every_reported_score_is_its_videos_own(seed):
+@pytest.mark.parametrize(
+    ("seed", "steps"), [(9, 10), *(pytest.param(seed, 40, marks=pytest.mark.slow) for seed in range(1, 5))]
+)
+def test_every_reported_score_is_its_videos_own(seed, steps):
     choices, lab = random.Random(seed), Lab()
     exports, files = {}, {}  # The version of the model in each.
-    for _ in range(40 if seed else 10):
+    for _ in range(steps):
         action = choices.choice(["retrain", "add", "export", "export", "evaluate", "evaluate", "import", "import"])
         if action == "retrain":
             samples = sorted(product(lab.texts, lab.seeds))
@@ -156,6 +159,8 @@ def test_every_reported_score_is_its_videos_own(seed):
                 shutil.rmtree(folder, ignore_errors=True)
             lab.export(folder)
             exports[folder] = lab.version
+            if choices.random() < 0.5:
+                files[lab.evaluate(folder)] = lab.version
             listed = read_manifest(Path(folder, "manifest.jsonl"))
             assert {
                 (own.prompt, int(own.seed)): score_pixels(next(read_frames(own.path))) for own in listed
