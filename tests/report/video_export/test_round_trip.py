@@ -141,7 +141,7 @@ def follow_advice(lab, error, *, is_current):
 
 
 @pytest.mark.parametrize(
-    ("seed", "steps"), [(9, 10), *(pytest.param(seed, 40, marks=pytest.mark.slow) for seed in range(1, 5))]
+    ("seed", "steps"), [(16, 10), *(pytest.param(seed, 40, marks=pytest.mark.slow) for seed in range(1, 5))]
 )
 def test_every_reported_score_is_its_videos_own(seed, steps):
     choices, lab = random.Random(seed), Lab()
