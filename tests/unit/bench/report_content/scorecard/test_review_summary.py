@@ -269,7 +269,7 @@ EXPORT = {"format": REVIEW_FORMAT, "reviewer": "ann", "answers": [ANSWER]}
     [
         (json.dumps(EXPORT)[:-9], "Save the answer file from the page again"),
         ({"name": "a package", "version": "1"}, "found 'name', 'version'"),
-        ({"name": "a package"}, "pass a file that the page"),
+        ({"name": "a package"}, "pass an answer file from the page"),
         ({**EXPORT, "reviewer": " "}, "does not name its reviewer"),
         ({**EXPORT, "format": "longvideo-bench review 2"}, "Update longvideo-bench"),
         ({**EXPORT, "answers": [{**ANSWER, "video": "another"}]}, "has none of the reviewed videos"),
