@@ -96,13 +96,15 @@ class ConflictError(ConfigError):
     Attributes:
         problem: What is wrong, without advice.
         remedies: The ways forward, with purposes such as "To replace the scores".
+        hint: Further advice, which follows the remedies.
     """
 
-    def __init__(self, problem: str, remedies: Remedies | None = None) -> None:
+    def __init__(self, problem: str, remedies: Remedies | None = None, hint: str = "") -> None:
         self.problem = problem
         self.remedies = remedies or {}
+        self.hint = hint
         advice = [f"{purpose}, {_describe_remedy(remedy)}" for purpose, remedy in self.remedies.items()]
-        super().__init__(". ".join([problem, *advice]))
+        super().__init__(". ".join(filter(None, [problem, *advice, hint])))
 
 
 def _describe_remedy(remedy: Remedy) -> str:

@@ -68,7 +68,7 @@ def format_remedies(error: ConflictError) -> str:
             values = {option: _add_settings(new) if isinstance(new, Mapping) else new for option, new in remedy.items()}
             remedy = format_command(**{names[option]: value for option, value in values.items()})
         lines.append(f"{purpose}: {remedy}")
-    return "\n".join(lines)
+    return "\n".join(filter(None, [*lines, error.hint]))
 
 
 def _add_settings(settings: Mapping[str, object]) -> list[str]:

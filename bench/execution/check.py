@@ -36,6 +36,7 @@ from bench.execution.method_process import MethodProcess, Setup
 from bench.execution.methods import Attempt, AttemptFailed, Generation, LoadedMethod, MethodRunner
 from bench.execution.retries import RetryingMethod
 from bench.identity.comparison import PLACEHOLDERS, ignore_written, is_checkpoint, strip_location
+from bench.identity.current_files import CurrentIdentity
 from bench.identity.plugin_files import Identity
 from bench.store.score_validation import NO_REASON, validate_score
 from generators.api import Frames, InitialChunk, MethodInfo, Request
@@ -218,7 +219,8 @@ class _MethodTrial:
         """Name the files whose versions the videos record, or return "" if no video was finished."""
         if not self._videos:
             return ""
-        versions = ignore_written([video.generation.fingerprints for video in self._videos])
+        identity = CurrentIdentity(self._plugin.cls, _resolve_section(self._plugin, self._profile), self._profile.run)
+        versions = ignore_written([identity.tag_unwatched(video.generation.fingerprints) for video in self._videos])
         entries = [entry for version in versions for entry in version.items()]
         names = sorted({strip_location(name) for name, fingerprint in entries if fingerprint not in PLACEHOLDERS})
         checkpoints = list(filter(is_checkpoint, names))

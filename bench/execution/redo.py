@@ -121,7 +121,8 @@ def _group_by_redo(work: PreparedWork) -> dict[str, list[Record]]:
 
 def _has_method_changed(records: Sequence[Record], grid: Grid, work: PreparedWork) -> bool:
     generated = {record.method for record in records if record.fingerprints}
-    identities = {name: CurrentIdentity(work.catalog.methods[name].cls, grid.methods[name]) for name in generated}
+    methods, run = work.catalog.methods, grid.profile.run
+    identities = {name: CurrentIdentity(methods[name].cls, grid.methods[name], run) for name in generated}
     process_key = _identify_process()
     return any(
         (record.method in grid.placement.uses_caller_state and record.redo_id.endswith(process_key))

@@ -1,7 +1,7 @@
 """Keep the hashes of files that may hold a secret out of everything that is published.
 
-The hash of a short secret reveals it to anyone who tries the candidates. Only the hashes of code, weights, images and
-configurations without a secret are public.
+The hash of a short secret reveals it to anyone who tries the candidates. Only the hashes of weights, images, and
+modules and configurations without a secret are public.
 
 Example:
     >>> hide_private_files({"token.txt": "3f", "last.pt": "9c"}, {})
@@ -10,38 +10,46 @@ Example:
 
 import re
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from pathlib import Path, PurePosixPath
 
 from bench._system.file_state import read_state
 from bench.config.importing.file_log import IMAGE_EXTENSIONS, holds_weights
 from bench.identity.comparison import Fingerprints, list_mixed_files
 from bench.identity.named_files import CONFIGURATION_EXTENSIONS, MAX_CONFIGURATION_BYTES
-from generators.supervision.redaction import redact
+from generators.supervision.redaction import find_secrets, redact
 
 SECRET = "secret:"  # noqa: S105 - it is only a tag
-"""The tag of a configuration whose text holds a secret."""
+"""The tag of a module or a configuration whose text holds a secret."""
 
 SECRET_FILE_NAME = re.compile(r"(?i)^\.|(?<![a-z])((api)?keys?|token|auth|cookies?)(?![a-z])|secret|passw|credential")
+
+TEXT_EXTENSIONS = CONFIGURATION_EXTENSIONS | {".py"}
+
+NAMED_STRING = re.compile(r"""\b(\w++)["'\]]*+(?:: str)? *+[=:] *+["']([^"'\n]++)["']""")
+"""Matches `PASSWORD = "text"`. Unlike in a program's output, such a value need not look like a key."""
 
 Versions = Mapping[str, Sequence[str]]
 """The fingerprints of each private file in which the results of one model or metric differ."""
 
 
+@lru_cache(maxsize=2**14)  # Each video of a model has the same modules.
 def tag_secret(path: Path, fingerprint: str) -> str:
-    """Return a file's fingerprint, with the tag `SECRET` if the file is a configuration with a key or a password."""
-    state = read_state(path) if path.suffix in CONFIGURATION_EXTENSIONS else None
+    """Return a file's fingerprint, with the tag `SECRET` if its text has a key or a password."""
+    state = read_state(path) if path.suffix in TEXT_EXTENSIONS else None
     if state is None or state.size > MAX_CONFIGURATION_BYTES:
         return fingerprint
     text = path.read_text("utf-8", errors="replace")
-    return fingerprint if redact(text, {}) == text else SECRET + fingerprint
+    has_secret = redact(text, {}) != text or find_secrets([dict([pair]) for pair in NAMED_STRING.findall(text)], {})
+    return SECRET + fingerprint if has_secret else fingerprint
 
 
 def is_private(name: str, fingerprint: str) -> bool:
     """Return whether a file may hold a secret. `name` may end in the number that `without_local_paths` adds."""
     path = PurePosixPath(re.sub(r" \(\w+\)$", "", name))
-    if path.suffix in CONFIGURATION_EXTENSIONS:
+    if path.suffix in TEXT_EXTENSIONS:
         return SECRET in fingerprint or bool(SECRET_FILE_NAME.search(path.name))
-    return not (path.suffix == ".py" or path.suffix in IMAGE_EXTENSIONS or holds_weights(path))
+    return not (path.suffix in IMAGE_EXTENSIONS or holds_weights(path))
 
 
 def list_private_versions(results: Sequence[Fingerprints]) -> Versions:

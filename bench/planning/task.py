@@ -190,7 +190,7 @@ class TaskPlanner:
         self._infos = {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
         self._identities = {
-            name: CurrentIdentity(catalog.metrics[name].cls, settings, weights_dir)
+            name: CurrentIdentity(catalog.metrics[name].cls, settings, grid.profile.run)
             for name, settings in metrics.items()
         }
         self._series_revisions = {

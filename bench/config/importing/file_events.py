@@ -54,7 +54,7 @@ class _Recording:
             self._add_command(["sh", "-c", arguments[0]], None, None)
         elif event == "subprocess.Popen":
             self._add_command(*arguments[1:])
-        elif access := describe_access(event, arguments, caller, (*IMPORT_SYSTEM, "bench.")):
+        elif access := describe_access(event, arguments, caller, (*IMPORT_SYSTEM, "bench."), str(self._log.source)):
             kind, path = access
             audit_compiled_accesses()
             if is_own_thread and os.getpid() == self._process:

@@ -4,9 +4,8 @@ Source: huggingface_hub, guide "Understand caching": `models--OWNER--NAME/refs/B
 `snapshots/COMMIT` its files. A loader that gets a repository's name follows the branch, and an update adds a snapshot.
 """
 
-import os
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote, unquote
@@ -41,22 +40,6 @@ def get_cache_part(path: Path) -> str:
     """Return "refs" or "snapshots" for a file in these folders of a cache, and "" for any other."""
     match = CACHED_PATH.fullmatch(path.as_posix())
     return match["part"] if match else ""
-
-
-def is_client_file(path: Path, projects: Collection[Path]) -> bool:
-    """Return whether a file is in the client's own folder, `HF_HOME`, but neither in a snapshot nor in a project there.
-
-    A program may set that variable itself, so the folder is also recognized by the cache in it.
-    """
-    if get_cache_part(path):
-        return False
-    stated = Path(os.path.expanduser(os.environ.get("HF_HOME") or "~/.cache/huggingface")).absolute()  # noqa: PTH111
-    for folder in path.parents:
-        if folder in projects:
-            return False
-        if folder == stated or folder.name.startswith("models--") or any(folder.glob("hub/models--*")):
-            return True
-    return False
 
 
 def find_branch(path: Path, references: Iterable[Path]) -> BranchFile | None:

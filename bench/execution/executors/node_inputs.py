@@ -33,7 +33,8 @@ from bench.config.profile_sections import Settings
 from bench.config.settings import construct, list_weight_locations
 from bench.execution.executors.ray_actor import Installation, locate_caches
 from bench.identity.comparison import is_checkpoint
-from bench.identity.plugin_files import Identity, read_versions
+from bench.identity.current_files import CurrentIdentity
+from bench.identity.plugin_files import read_versions
 from bench.planning.grid import Grid, first_chunk_class
 from bench.planning.task import Task
 from bench.store.external_videos import video_digest
@@ -271,7 +272,7 @@ def collect_workload(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence
     handled = {*imported_files.values(), *(Path(source.location) for source in grid.sources.values() if source.code)}
     workload = Workload([*_list_videos(tasks), *_describe_files(imported_files)], only_scores=not cells)
     for name, cls, settings in plugins:
-        identity = Identity(cls, settings)
+        identity = CurrentIdentity(cls, settings, grid.profile.run)
         texts = identity.list_texts()
         required = {key: value for key, value in settings.items() if key not in getattr(cls, "optional_weights", ())}
         inputs = [
@@ -279,6 +280,7 @@ def collect_workload(grid: Grid, catalog: Catalog, store: Store, tasks: Sequence
             *_describe_files(identity.list_mentioned_checkpoints(), is_certain=False),
             *_list_weights(name, required, texts, grid.profile.run.weights_dir),
         ]
+        inputs = [item for item in inputs if not (isinstance(item, File) and identity.is_unwatched(item.name))]
         if identity.code_files and cls is not Command:
             packages = [Package(package, is_certain=False) for package in identity.imported_packages]
             inputs += [package for package in packages if not package.compare()]

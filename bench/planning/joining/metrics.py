@@ -22,7 +22,8 @@ from bench.config.profile_sections import Settings, as_section
 from bench.config.settings import WEIGHT_SETTINGS, matches_settings, resolve_settings, score_settings, shared_settings
 from bench.errors import ConfigError
 from bench.identity.comparison import Fingerprints, is_checkpoint, list_differences, without_local_paths
-from bench.identity.plugin_files import Identity, read_versions
+from bench.identity.current_files import CurrentIdentity
+from bench.identity.plugin_files import read_versions
 from bench.planning.grid import Grid
 from bench.planning.joining.joined_table import Table
 from bench.planning.readiness import missing_weights
@@ -169,12 +170,11 @@ def check_table_metrics(table: Table, grid: Grid, catalog: Catalog) -> tuple[Tab
     return replace(table, records=tuple(records)), notes
 
 
-def read_own_fingerprints(identity: Identity) -> Fingerprints:
+def read_own_fingerprints(identity: CurrentIdentity) -> Fingerprints:
     """Return the fingerprints of the files that the user's own code and settings name, as a bundle would have them."""
     versions = read_versions(identity.files)
-    return without_local_paths(
-        {name: versions[path].fingerprint for name, path in identity.files.items() if path in versions}
-    )
+    fingerprints = {name: versions[path].fingerprint for name, path in identity.files.items() if path in versions}
+    return without_local_paths(identity.tag_unwatched(fingerprints))
 
 
 class _PlannedScore:
@@ -187,7 +187,7 @@ class _PlannedScore:
         self._settings = score_settings(plugin, settings)
         # Some settings depend on the weights. They are compared after the download, which the plan asks for.
         self._has_weights = not any(missing_weights(plugin.info.name, settings, weights_dir))
-        identity = Identity(plugin.cls, settings, weights_dir)
+        identity = CurrentIdentity(plugin.cls, settings, grid.profile.run)
         self._fingerprints = read_own_fingerprints(identity)
         self._paths = {name: text for name, text in self._settings.items() if str(text) in identity.files}
 

@@ -113,9 +113,9 @@ def _list_differences(name: str, table: Table, grid: Grid, catalog: Catalog) -> 
         for setting in sorted(names - ignored)
         if not are_equal_as_stored({setting: ours.get(setting)}, {setting: theirs.get(setting)})
     ]
-    return differences + _list_changed_files(
-        row, CurrentIdentity(plugin.cls, grid.methods[name]), grid.sources[name].code
-    )
+    identity = CurrentIdentity(plugin.cls, grid.methods[name], grid.profile.run)
+    has_same_code = not {cell.key for cell in grid.cells}.isdisjoint(record.key for record in row)
+    return differences + _list_changed_files(row, identity, b"" if has_same_code else grid.sources[name].code)
 
 
 def _as_published(settings: Settings) -> Settings:

@@ -92,7 +92,8 @@ class _MethodHistory:
 
     @cached_property
     def _identity(self) -> CurrentIdentity:
-        return CurrentIdentity(self.catalog.methods[self.method].cls, self.grid.methods[self.method])
+        grid = self.grid
+        return CurrentIdentity(self.catalog.methods[self.method].cls, grid.methods[self.method], grid.profile.run)
 
     @cached_property
     def source_hash(self) -> str:

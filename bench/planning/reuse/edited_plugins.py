@@ -31,7 +31,7 @@ def note_edited_plugins(grid: Grid, catalog: Catalog, store: Store) -> Iterator[
             continue
         finished = [record for record in store.records_without_series() if record.status == "ok"]
         replaced = [record for record in finished if record.method == method and record.key not in planned]
-        identity = CurrentIdentity(catalog.methods[method].cls, grid.methods[method])
+        identity = CurrentIdentity(catalog.methods[method].cls, grid.methods[method], grid.profile.run)
         if replaced and (names := identity.list_source_changes(replaced[-1].fingerprints or {})):
             yield escape_text(
                 f"{abbreviate(names)} changed, so {grid.titles[method]} generates its videos again. If the edit "
@@ -83,5 +83,5 @@ def _list_earlier_packages(
         known_folders = {folder for file in files for folder in file.parents}
         if not files or files == plugin.files or any(file.parent in known_folders for file in added):
             continue
-        if added.isdisjoint(CurrentIdentity(plugin.cls, grid.methods[name]).list_imported_files()):
+        if added.isdisjoint(CurrentIdentity(plugin.cls, grid.methods[name], grid.profile.run).list_imported_files()):
             yield replace(plugin, digest=UserModule(package, files).digest, files=files), record

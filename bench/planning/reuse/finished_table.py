@@ -142,7 +142,7 @@ def count_videos(records: Sequence[Record]) -> str:
     return f"{count_noun(len(records), 'video')} of {abbreviate(titles)}"
 
 
-def conflict(store: Store, finding: str, remedies: Remedies | None = None) -> ConflictError:
+def conflict(store: Store, finding: str, remedies: Remedies | None = None, hint: str = "") -> ConflictError:
     """Return the error for a finding about a results folder. A new folder is always one of its remedies."""
     remedies = {"To use a new folder": {"--out": find_unused_folder(store)}, **(remedies or {})}
-    return ConflictError(escape_text(f"{store} {finding}"), remedies)
+    return ConflictError(escape_text(f"{store} {finding}"), remedies, escape_text(hint))

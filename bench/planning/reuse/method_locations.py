@@ -10,6 +10,7 @@ from bench.config.catalog import Catalog
 from bench.config.importing.file_log import normalize_path
 from bench.config.profile import is_profile_file, merge_overrides
 from bench.identity.plugin_files import IN_WEIGHTS_DIR, WEIGHTS_DIR, Identity, read_versions
+from bench.identity.private_files import tag_secret
 from bench.planning.grid import Grid
 from bench.store.method_files import HOME, MethodFiles
 from bench.store.run_info import RunInfo
@@ -41,7 +42,7 @@ def _describe(method: str, grid: Grid, catalog: Catalog, store: Store) -> Method
 
     code = normalize_path(source.location)
     own_code = {name: path for name, path in identity.files.items() if source.digest and path.is_relative_to(code)}
-    versions = read_versions(own_code)
+    hashes = {path: tag_secret(path, version.fingerprint) for path, version in read_versions(own_code).items()}
     folders = {HOME: Path()}
     if source.digest:
         folders[HOME] = code if code.is_dir() else code.parent
@@ -51,7 +52,7 @@ def _describe(method: str, grid: Grid, catalog: Catalog, store: Store) -> Method
         folders[IN_WEIGHTS_DIR] = Path(str(weights_dir)).expanduser()
     return MethodFiles(
         paths={name: locate(path) for name, path in (folders | identity.files).items()},
-        own_code={name: versions[path].fingerprint for name, path in own_code.items() if path in versions},
+        own_code={name: hashes[path] for name, path in own_code.items() if path in hashes},
         profile=locate(grid.profile_source) if is_profile_file(grid.profile_source) else grid.profile_source,
         plugins=tuple(map(locate, grid.plugins)),
         overrides=tuple(_format_overrides(method, grid)),

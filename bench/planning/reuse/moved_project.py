@@ -118,14 +118,14 @@ def _has_moved(grid: Grid, moved: Grid, catalog: Catalog, store: Store, video_se
     paths, start_paths = _trace_moves(grid, video_set)
     stored = [*store.list_earlier_records(store.info()), *store.records_without_series()]
     finished = [record for record in stored if record.key in keys and record.status == "ok"]
-    identity = CurrentIdentity(catalog.methods[method].cls, grid.methods[method])
+    identity = CurrentIdentity(catalog.methods[method].cls, grid.methods[method], grid.profile.run)
     if not _has_same_files(grid, identity, paths, video_set, [record.fingerprints or {} for record in finished]):
         return False
     start_keys = {cell.start_key for cell in moved.cells if cell.method == method and cell.start_key}
     start_keys = set(filter(store.first_chunks.exists, start_keys))
     if not start_paths or not start_keys:
         return True
-    identity = CurrentIdentity(first_chunk_class(catalog, grid.profile), grid.first_chunk)
+    identity = CurrentIdentity(first_chunk_class(catalog, grid.profile), grid.first_chunk, grid.profile.run)
     start_fingerprints = [store.first_chunks.read_fingerprints(key) for key in start_keys]
     return _has_same_files(grid, identity, start_paths, video_set, start_fingerprints)
 

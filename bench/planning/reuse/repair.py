@@ -26,7 +26,7 @@ from generators.supervision.redaction import has_hidden
 REPAIR_ID = "mixed"
 """The `Record.redo_id` of a repaired video. It lets a repeated command finish the video's scores."""
 
-STORED_RUN_SETTINGS = ("threads", "device", "dtype", "weights_dir", "timeout")
+STORED_RUN_SETTINGS = ("threads", "device", "dtype", "weights_dir", "timeout", "unwatched")
 
 
 class Repair:

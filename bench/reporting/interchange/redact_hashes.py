@@ -1,17 +1,19 @@
-"""Remove the hashes of files that may hold a secret from a bundle. See `bench.identity.private_files`."""
+"""Keep the hashes of private files, the times of files and environment variables out of a bundle."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from bench._system.grouping import group_by
+from bench.identity.mixtures import list_mixed_weights, select_hashes
 from bench.identity.private_files import hide_private_files, is_private, list_private_versions
-from bench.store.method_files import EditedFile
+from bench.store.method_files import EditedFile, WeightOrigins
 from bench.store.records import Record
 
 
 def redact_hashes(records: Sequence[Record]) -> Iterator[Record]:
     """Yield the records without the names and hashes of the files that may hold a secret."""
     rows = group_by(records, lambda record: record.method)
+    origins = {name: _summarize_origins(row) for name, row in rows.items()}
     by_model = {name: list_private_versions([own.fingerprints or {} for own in row]) for name, row in rows.items()}
     by_metric = {
         name: list_private_versions([record.scores[name].fingerprints for record in records if name in record.scores])
@@ -36,4 +38,14 @@ def redact_hashes(records: Sequence[Record]) -> Iterator[Record]:
         }
         fingerprints = record.fingerprints and hide_private_files(record.fingerprints, by_model[record.method])
         edited_files = tuple(map(hide_edit, record.edited_files))
-        yield replace(record, fingerprints=fingerprints, scores=scores, edited_files=edited_files)
+        shared = replace(record, fingerprints=fingerprints, scores=scores, edited_files=edited_files)
+        yield replace(shared, weight_origins=record.weight_origins and origins[record.method])
+
+
+def _summarize_origins(row: Sequence[Record]) -> WeightOrigins:
+    """Return origins without times and variables that still tell whether a row's weights are mixed."""
+    if list_mixed_weights(row):  # Every file is newer than this start.
+        accepted = {digest for record in row if record.weight_origins for digest in record.weight_origins.accepted}
+        return WeightOrigins(started_ns=-1, accepted=tuple(sorted(accepted)))
+    explained = list_mixed_weights([replace(record, weight_origins=None) for record in row])
+    return WeightOrigins(accepted=tuple(sorted(select_hashes(row, explained))))

@@ -208,6 +208,29 @@ class Project:
         Path.cwd().rename(target)
         os.chdir(target)
 
+    def accept_and_retrain(self):
+        """Accept a checkpoint that was saved in another format. Its next version is a change."""
+        self.run()
+        write({"runs/best.pt": f"+{self.values['checkpoint']}"})
+        self.generate(accept_changes=True, prompts=2, seeds=[0, 1])
+        self.run()
+        self.retrain()
+
+    def unwatch_and_retrain(self):
+        """List the checkpoint in `run.unwatched` while it is retrained. Without that entry, it has changed."""
+        self.run()
+        self.retrain()
+        self.generate(["runs"], prompts=2, seeds=[0, 1], accept_changes=self.rng.random() < 0.5)
+        write({"../calls.log": ""})
+        with pytest.raises(ConflictError, match=r"best\.pt changed"):
+            self.generate(prompts=2, seeds=[0, 1])
+
+    def retrain(self):
+        self.values["checkpoint"] += 1
+        self.save_checkpoint()
+        self.generated.clear()
+        self.is_harmless = False
+
     def run(self):
         """Run a random command, and follow its refusal as a user would. New comments are always accepted."""
         options = {"prompts": self.rng.choice([1, 2]), "seeds": self.rng.choice([[0], [1], [0, 1]])}
@@ -228,8 +251,9 @@ class Project:
         assert len(levels) == len(self.generated), self.history
         assert not describe_mixed_videos(Store("out").records()), self.history
 
-    def generate(self, **options):
-        run("ours", "model.py", set={"methods.ours.checkpoint": str(Path("runs/best.pt").absolute())}, **options)
+    def generate(self, unwatched=(), **options):
+        settings = {"methods.ours.checkpoint": str(Path("runs/best.pt").absolute()), "run.unwatched": list(unwatched)}
+        run("ours", "model.py", set=settings, **options)
 
 
 @pytest.mark.parametrize("seed", range(4, 8))
@@ -237,6 +261,9 @@ def test_random_commands_edits_and_moves_neither_mix_nor_repeat_videos(seed, mon
     rng = random.Random(seed)
     project = Project(rng, monkeypatch)
     project.run()
-    for step in rng.choices(["run", "change", "comment", "train", "move", "run_by_hand"], [8, 2, 2, 2, 2, 2], k=25):
+    steps = rng.choices(["run", "change", "comment", "train", "move", "run_by_hand"], [8, 2, 2, 2, 2, 2], k=18)
+    for step in ("accept_and_retrain", "unwatch_and_retrain"):
+        steps.insert(rng.randrange(len(steps)), step)
+    for step in [*steps, "run"]:
         project.history.append(step)
         getattr(project, step)()

@@ -15,6 +15,7 @@ from click.testing import CliRunner
 from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.importing import file_versions, local_imports
+from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.identity.current_files import CurrentIdentity
 from bench.identity.named_files import find_program_files
@@ -83,7 +84,7 @@ def refuse(command=f"{COMMAND} --out 'my run'"):
     with pytest.raises(ConfigError) as refusal:
         run(command)
     problem, *lines = str(refusal.value).splitlines()
-    return problem, dict(line.split(": python -m bench ") for line in lines)
+    return problem, dict(line.split(": python -m bench ") for line in lines if "run.unwatched" not in line)
 
 
 @pytest.mark.slow
@@ -287,6 +288,8 @@ def test_changed_weights_of_the_first_chunk_need_another_folder():
     problem, commands = refuse(f"{command} --seeds 1")
     assert "1 first chunk that all models share from before first/unet/config.json changed" in problem
     assert list(commands) == ["To use a new folder", "If the change affects no result"]
+    assert "Reused 1 of 1 video." in run(f"""{command} --set 'run.unwatched=["first/unet/config.json"]'""")
+    refuse(command)
     run(f"{command} --accept-changes")
     assert "Reused 1 of 1 video." in run(command)
 
@@ -312,10 +315,14 @@ def test_the_weights_that_a_metric_selects_by_name_are_watched():
         Path(folder, "torchvision").mkdir(parents=True)
         Path(folder, "torchvision", entry.files[0]).write_text(str(folder == "tuned"))
     cls, settings = find_plugins().metrics["mawe"].cls, {"flow": "raft_large", "flow_weights": ""}
-    identity = CurrentIdentity(cls, settings, "stock")
+
+    def identify(folder):
+        return CurrentIdentity(cls, settings, load_profile("mini", {"run.weights_dir": folder}).run)
+
+    identity = identify("stock")
     identity.start()
-    assert not CurrentIdentity(cls, settings, "copy").list_changes(identity.get_fingerprints())
-    (changed,) = CurrentIdentity(cls, settings, "tuned").list_changes(identity.get_fingerprints())
+    assert not identify("copy").list_changes(identity.get_fingerprints())
+    (changed,) = identify("tuned").list_changes(identity.get_fingerprints())
     assert changed.endswith(entry.files[0])
 
 

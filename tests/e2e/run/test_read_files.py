@@ -3,9 +3,11 @@
 import hashlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
+import tomllib
 import venv
 import zipfile
 from dataclasses import replace
@@ -13,13 +15,15 @@ from pathlib import Path
 
 import pytest
 
+import bench
 from bench.analysis.records.edited_files import format_run_command
 from bench.errors import ConfigError
-from bench.identity.mixtures import describe_mixed_videos
+from bench.identity.comparison import IGNORED
+from bench.identity.mixtures import describe_mixed_scores, describe_mixed_videos
 from bench.store.bundles import open_records
 from bench.store.store import Store
 from bench.studies.publish import publish
-from tests.support.repositories import define_method, get_means, run, write
+from tests.support.repositories import define_method, define_metric, get_means, run, write
 
 pytestmark = pytest.mark.usefixtures("shared_imports")
 
@@ -482,6 +486,8 @@ def test_an_unseen_script_makes_the_existing_checkpoints_count_until_one_is_requ
     required = {"requires": '[{path = "runs/1.pt"}]'}
     repeat(seeds=[0, 1, 2], **required)
     assert not list_mixtures()
+    with pytest.raises(ConfigError, match=r"other/1\.pt changed"):
+        repeat()
     assert_watched("repo/runs/1.pt", 200, lambda: repeat(**required))
 
 
@@ -539,7 +545,8 @@ def test_of_the_folder_of_the_hub_client_only_snapshots_count(home):
     snapshot = f"{home}/hub/models--lab--model/snapshots/{'a' * 40}/config.json"
     own_files = [f"{home}/{name}" for name in (".list.json", "list.json", "hub/models--lab--model/trees/a.json")]
     write(dict.fromkeys([snapshot, *own_files], 1))
-    prepend_to_script(f"[open('../' + name).read() for name in {[snapshot, *own_files]}]")
+    reads = f"[open('../' + name).read() for name in {[snapshot, *own_files]}]"
+    prepend_to_script(f"os.environ['HF_HOME'] = '../{home}'; {reads}")
     run_sample()
     write(dict.fromkeys(own_files, 2))
     run_sample()
@@ -556,8 +563,9 @@ def test_no_command_is_printed_for_a_model_whose_variables_are_not_stored():
 @pytest.mark.slow
 def test_a_bundle_has_no_hash_of_a_file_that_may_be_a_secret():
     secrets = {"token.txt": "hunter2", "credentials.json": "{}", "service.yaml": "api_key: hunter2hunter2"}
+    secrets |= {"credentials.py": "WORD = 'hunter2'", "service.py": "PASSWORD = 'hunter2'"}
     write({f"repo/{name}": text for name, text in secrets.items()})
-    prepend_to_script(f"[open(name).read() for name in {[*secrets, 'train.yaml']}]")
+    prepend_to_script(f"import credentials, service; [open(name).read() for name in {[*secrets, 'train.yaml']}]")
     write({"repo/train.yaml": "steps: 1"})
     run_sample(seeds=[0, 1])
     store = Store("out")
@@ -568,5 +576,156 @@ def test_a_bundle_has_no_hash_of_a_file_that_may_be_a_secret():
         text = b"".join(map(bundle.read, bundle.namelist())).decode(errors="replace")
     published = [name for name, content in secrets.items() if hashlib.sha256(content.encode()).hexdigest()[:16] in text]
     assert not published
-    assert hashlib.sha256(b"steps: 1").hexdigest()[:16] in text
+    assert all(hashlib.sha256(content).hexdigest()[:16] in text for content in (b"steps: 1", b"OFFSET = 0"))
     assert describe_mixed_videos(open_records("out.zip").records())
+
+
+@pytest.mark.slow
+def test_a_path_with_the_word_cache_is_watched():
+    write({"repo/hidden.py": "open('kv_cache/last' + '.pt').read(); exec(open('sample' + '.py').read())"})
+    write({"repo/kv_cache/last.pt": 1, "cached/model.json": 1})
+    prepend_to_script("open('../cached/model.json').read()")
+    run_sample(out="seen")
+    assert_watched("cached/model.json", 2, lambda: run_sample(out="seen"))
+    run_shell_script("PYTHONPATH=. python hidden.py $1")
+    assert_watched("repo/kv_cache/last.pt", 2, lambda: run_shell_script("PYTHONPATH=. python hidden.py $1"))
+
+
+@pytest.mark.slow
+def test_of_the_folders_of_tools_only_weights_and_named_files_count():
+    def repeat():
+        variables = "TRITON_CACHE_DIR=jit TORCHINDUCTOR_CACHE_DIR=../inductor HF_HOME=../models"
+        return run_program("env", *variables.split(), "python", "sample.py", "{out_dir}", requires=requires)
+
+    requires = '[{path = "../models/ours"}]'
+    own = ["repo/jit/K/kernel.json", "inductor/graph.pkl", "repo/wandb/settings", "models/list.json"]
+    watched = ["repo/jit/last.pt", "models/ours/config.json", "repo/wandb/run-1/config.yaml"]
+    write(dict.fromkeys([*own, *watched], 1))
+    prepend_to_script(f"[open('../' + name).read() for name in {[*own, *watched]}]")
+    repeat()
+    write(dict.fromkeys(own, 2))
+    repeat()
+    for file in watched:
+        assert_watched(file, 2, repeat)
+
+
+def list_unwatched(*entries):
+    return {"set": {"run.unwatched": list(entries)}}
+
+
+def read_suggestion(message):
+    return tomllib.loads(re.search(r"unwatched = \[.*?\]", str(message))[0])["unwatched"]
+
+
+@pytest.mark.slow
+def test_the_suggested_setting_clears_a_row_until_it_is_removed():
+    def repeat(**options):
+        return run_shell_script("PYTHONPATH=. python hidden.py $1", **options)
+
+    write(
+        {
+            "repo/hidden.py": "open('texts' + '.pt', 'a').write(open('ne' + 'w').read()); exec(open('sample' + '.py').read())"
+        }
+    )
+    write({"repo/texts.pt": "", "repo/new": ""})
+    repeat()
+    write({"repo/new": "fox"})
+    repeat(seeds=[0, 1])
+    (warning,) = list_mixtures()
+    assert read_suggestion(warning) == ["texts.pt"]
+    assert 'requires = [{ path = "other/1.pt" }, { path = "runs/1.pt" }]' in warning
+    repeat(seeds=[0, 1, 2], **list_unwatched("texts.pt"))
+    assert not list_mixtures()
+    write({"repo/other/1.pt": 2})
+    with pytest.raises(ConfigError, match=r"redo='all'.*unwatched = ") as refusal:
+        repeat(**list_unwatched("texts.pt"))
+    assert read_suggestion(refusal.value) == ["texts.pt", "other/1.pt"]
+    repeat(accept_changes=True, **list_unwatched("repo/*s.pt"))
+    assert_watched("repo/runs/1.pt", 200, lambda: repeat(**list_unwatched("texts.pt", "1.pt")))
+    with pytest.raises(ConfigError, match=r"texts\.pt changed"):
+        repeat()
+
+
+@pytest.mark.slow
+def test_a_plugin_is_not_advised_to_ignore_its_weights_or_to_use_requires():
+    write({"model.py": define_method("ours", "open('notes.json').read(); level = int(open('repo/runs/1.pt').read())")})
+    write({"notes.json": 1})
+    run_plugin()
+    write({"notes.json": 2, "repo/runs/1.pt": 120})
+    with pytest.raises(ConfigError) as refusal:
+        run_plugin()
+    assert read_suggestion(refusal.value) == ["notes.json"]
+    assert "requires" not in str(refusal.value)
+
+
+@pytest.mark.slow
+def test_an_unwatched_file_of_a_metric_neither_repeats_nor_mixes_scores():
+    write({"model.py": define_method("ours", "level = 100"), "scoring/offset.json": 1})
+    write({"scoring/level.py": define_metric("levels += int((HERE / 'offset.json').read_text())")})
+    run_plugin()
+    write({"scoring/offset.json": 3})
+    assert run_plugin(seeds=[0, 1], **list_unwatched("scoring/offset.json")) == 102
+    assert not describe_mixed_scores(Store("out").records())
+    with pytest.raises(ConfigError, match=r"1 score of level from before offset\.json changed"):
+        run_plugin(seeds=[0, 1])
+
+
+def run_with_loras(seeds, **options):
+    """Run a program that selects its LoRA by the seed, unless the variable LORA is set."""
+    prepend_to_script("open(f\"loras/{os.getenv('LORA') or sys.argv[2]}.pt\").read(); del sys.argv[2]")
+    run_program("python", "sample.py", "{out_dir}", "{seed}", seeds=seeds, **options)
+
+
+@pytest.fixture
+def _loras():
+    write({f"repo/loras/{number}.pt": number for number in range(4)})
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_loras")
+def test_a_bundle_keeps_the_verdict_on_chosen_weights_without_times_and_variables(monkeypatch):
+    run_with_loras([0, 1])
+    publish("out", 1, Path("chosen.zip"))
+    assert not describe_mixed_videos(open_records("chosen.zip").records())
+    monkeypatch.setenv("LORA", "3")
+    run_with_loras([0, 1, 2])
+    publish("out", 1, Path("mixed.zip"))
+    assert describe_mixed_videos(open_records("mixed.zip").records())
+    with zipfile.ZipFile("mixed.zip") as bundle:
+        assert not re.search(rb'"LORA"|\b\d{19}\b(?<!\.\d{19})', b"".join(map(bundle.read, bundle.namelist())))
+
+
+@pytest.mark.slow
+def test_two_folders_with_other_weights_for_one_video_are_two_models():
+    write({"repo/runs/2.pt": 120, "repo/choice.log": 1})
+    prepend_to_script("sys.argv += ['--checkpoint', 'runs/%s.pt' % open('choice.log').read()]")
+    run_sample(out="first")
+    write({"repo/choice.log": 2})
+    run_sample(out="second")
+    assert sorted(get_means(bench.load("first", "second")).values()) == [100, 120]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_loras")
+def test_one_acceptance_covers_retrained_weights_and_they_stay_watched():
+    run_with_loras([0, 1])
+    write({"repo/loras/0.pt": 10})
+    run_with_loras([0, 1], prompts=2, accept_changes=True)
+    assert not list_mixtures()
+    assert_watched("repo/loras/0.pt", 20, lambda: run_with_loras([0, 1]))
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_loras")
+def test_accepted_weights_whose_hashes_were_erased_are_watched_again(monkeypatch):
+    run_with_loras([0])
+    monkeypatch.setenv("LORA", "1")
+    run_with_loras([0, 1])
+    run_with_loras([0, 1], accept_changes=True)
+    store = Store("out")
+    for record in store.records():
+        erased = {name: IGNORED for name in record.fingerprints if "loras/" in name}
+        store.save(replace(record, fingerprints={**record.fingerprints, **erased}, weight_origins=None))
+    run_with_loras([0, 1])
+    assert not list_mixtures()
+    assert_watched("repo/loras/0.pt", 10, lambda: run_with_loras([0, 1]))
