@@ -14,6 +14,7 @@ from pathlib import Path
 
 from baselines.adapters.program.installation import LAUNCHERS, PYTHON_COMMANDS
 from bench.identity.environments import find_environment
+from generators.supervision.startup.sitecustomize import COMPILER_PATHS
 
 SHELL_OPTION = re.compile(r"-[a-z]*c")
 """The option that precedes a shell's line, such as -c or -lc."""
@@ -56,7 +57,8 @@ def _list_words(argv: Sequence[str]) -> Iterator[str]:
     for argument in arguments:
         if not argument.startswith("-"):
             yield argument
-        if value := argument.partition("=")[2]:
+        name, _, value = argument.partition("=")
+        if value and all(name != variable for variable, _, _ in COMPILER_PATHS):
             yield value
     for option, module in pairwise(argv):
         if option == "-m":

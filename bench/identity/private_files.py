@@ -59,9 +59,11 @@ def list_private_versions(results: Sequence[Fingerprints]) -> Versions:
     return {name: values for name, values in versions.items() if any(is_private(name, value) for value in values)}
 
 
-def hide_private_files(fingerprints: Fingerprints, versions: Versions) -> dict[str, str]:
+def hide_private_files(fingerprints: Fingerprints, versions: Versions, plugins: Sequence[str] = ()) -> dict[str, str]:
     """Return fingerprints without the private files. Those in `versions` get a number as their name and their hash."""
     public = {name for name, value in fingerprints.items() if name not in versions and not is_private(name, value)}
+    own_files = fingerprints.keys() & {Path(plugin).name for plugin in plugins}  # Their names suggest no secret.
+    public |= {name for name in own_files - versions.keys() if SECRET not in fingerprints[name]}
     folders = {parent for name in public for parent in PurePosixPath(name).parents}
     kept = {name: value for name, value in fingerprints.items() if name in public or PurePosixPath(name) in folders}
     for number, (name, values) in enumerate(versions.items(), 1):

@@ -57,7 +57,7 @@ def publish(run: str, prompts: int, target: Path, showcase: str = "") -> None:
         name: sources.info.provenance[name] for name in ("packages", "python") if name in sources.info.provenance
     }
     files = {"run.json": encode_json(replace(redactor.redact_run_info(sources.info), provenance=versions))}
-    for record in redact_hashes(sources.records):
+    for record in redact_hashes(sources.records, sources.info.plugins):
         published = redactor.redact_record(strip_record(record))
         files[f"cells/{record.cell_name}.json"] = encode_json(published, compact=True)
     with TemporaryDirectory() as scratch:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words
 from bench.config.catalog import FIRST_CHUNK, Catalog
-from bench.config.importing.file_versions import HASH_DIGITS
+from bench.config.importing.file_versions import HASH_DIGITS, get_best_hash
 from bench.config.method_source import locate_class
 from bench.config.profile_sections import CLASS_KEY, Settings, as_section
 from bench.config.settings import drop_added_defaults, list_unkeyed_names
@@ -114,8 +114,7 @@ def _list_differences(name: str, table: Table, grid: Grid, catalog: Catalog) -> 
         if not are_equal_as_stored({setting: ours.get(setting)}, {setting: theirs.get(setting)})
     ]
     identity = CurrentIdentity(plugin.cls, grid.methods[name], grid.profile.run)
-    has_same_code = not {cell.key for cell in grid.cells}.isdisjoint(record.key for record in row)
-    return differences + _list_changed_files(row, identity, b"" if has_same_code else grid.sources[name].code)
+    return differences + _list_changed_files(row, identity, grid.sources[name].code)
 
 
 def _as_published(settings: Settings) -> Settings:
@@ -132,7 +131,7 @@ def _list_changed_files(row: Sequence[Record], identity: CurrentIdentity, code: 
         return []
     files = {*list_differences(read_own_fingerprints(identity), stored), *identity.list_changes(stored)}
     digest = hashlib.sha256(code).hexdigest()[:HASH_DIGITS]
-    if code and not files and {digest, IGNORED}.isdisjoint(stored.values()):  # The two files have different names.
+    if code and not files and {digest, IGNORED}.isdisjoint(map(get_best_hash, stored.values())):  # It is renamed.
         return ["other code"]
     return [f"another version of {name}" for name in sorted(files)]
 

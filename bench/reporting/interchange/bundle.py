@@ -96,7 +96,7 @@ def write_bundle(
             files[f"report/{name}"] = redactor.redact_file(name, encode_text(text))
     info = replace(sources.info, columns=tuple(name for name in sources.info.columns if name in SHARED_COLUMNS))
     files["run.json"] = encode_json(redactor.redact_run_info(info))
-    for record in redact_hashes(sources.records):
+    for record in redact_hashes(sources.records, sources.info.plugins):
         shared = replace(record, extra={name: text for name, text in record.extra.items() if name in SHARED_COLUMNS})
         shared = redactor.redact_record(round_series(shared, COMPACT_DIGITS) if is_compact else shared)
         files[f"cells/{record.cell_name}.json"] = encode_json(shared, compact=is_compact)

@@ -10,7 +10,7 @@ from bench.store.method_files import EditedFile, WeightOrigins
 from bench.store.records import Record
 
 
-def redact_hashes(records: Sequence[Record]) -> Iterator[Record]:
+def redact_hashes(records: Sequence[Record], plugins: Sequence[str]) -> Iterator[Record]:
     """Yield the records without the names and hashes of the files that may hold a secret."""
     rows = group_by(records, lambda record: record.method)
     origins = {name: _summarize_origins(row) for name, row in rows.items()}
@@ -36,7 +36,7 @@ def redact_hashes(records: Sequence[Record]) -> Iterator[Record]:
             name: replace(score, fingerprints=hide_private_files(score.fingerprints, by_metric[name]))
             for name, score in record.scores.items()
         }
-        fingerprints = record.fingerprints and hide_private_files(record.fingerprints, by_model[record.method])
+        fingerprints = record.fingerprints and hide_private_files(record.fingerprints, by_model[record.method], plugins)
         edited_files = tuple(map(hide_edit, record.edited_files))
         shared = replace(record, fingerprints=fingerprints, scores=scores, edited_files=edited_files)
         yield replace(shared, weight_origins=record.weight_origins and origins[record.method])

@@ -303,6 +303,13 @@ def test_only_a_metric_of_table_1_must_have_the_tables_version(run, share):
 
 
 @pytest.mark.slow
+def test_a_plugin_is_recognized_although_the_bundle_has_no_hash_of_its_file(run, share):
+    Path("key_frames.py").write_text(PLUGIN)
+    share("--plugin key_frames.py --methods hold")
+    assert "not generating Hold" in run(f"{JOIN} --plugin key_frames.py --methods hold")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["--set methods.hold.index=0", "--plugin edited/hold.py", "--plugin other.py"])
 def test_a_namesake_is_refused_with_a_command_that_renames_it(run, share, change):
     Path("edited").mkdir()

@@ -250,7 +250,7 @@ CACHE = """
 def encode(seed):
     known = {load} if Path('cache.pt').exists() else set()
     if seed not in known:
-        known.add(seed)
+        known.update([seed, str(seed) * 100])  # Weights that keep their size would count as converted.
         {save}
 """
 
@@ -594,14 +594,14 @@ def test_a_path_with_the_word_cache_is_watched():
 @pytest.mark.slow
 def test_of_the_folders_of_tools_only_weights_and_named_files_count():
     def repeat():
-        variables = "TRITON_CACHE_DIR=jit TORCHINDUCTOR_CACHE_DIR=../inductor HF_HOME=../models"
+        variables = "TRITON_CACHE_DIR=jit TORCHINDUCTOR_CACHE_DIR=../inductor"
         return run_program("env", *variables.split(), "python", "sample.py", "{out_dir}", requires=requires)
 
     requires = '[{path = "../models/ours"}]'
     own = ["repo/jit/K/kernel.json", "inductor/graph.pkl", "repo/wandb/settings", "models/list.json"]
     watched = ["repo/jit/last.pt", "models/ours/config.json", "repo/wandb/run-1/config.yaml"]
     write(dict.fromkeys([*own, *watched], 1))
-    prepend_to_script(f"[open('../' + name).read() for name in {[*own, *watched]}]")
+    prepend_to_script(f"os.environ['HF_HOME'] = '../models'; [open('../' + n).read() for n in {[*own, *watched]}]")
     repeat()
     write(dict.fromkeys(own, 2))
     repeat()
@@ -622,11 +622,8 @@ def test_the_suggested_setting_clears_a_row_until_it_is_removed():
     def repeat(**options):
         return run_shell_script("PYTHONPATH=. python hidden.py $1", **options)
 
-    write(
-        {
-            "repo/hidden.py": "open('texts' + '.pt', 'a').write(open('ne' + 'w').read()); exec(open('sample' + '.py').read())"
-        }
-    )
+    script = "open('texts' + '.pt', 'a').write(open('ne' + 'w').read()); exec(open('sample' + '.py').read())"
+    write({"repo/hidden.py": script})
     write({"repo/texts.pt": "", "repo/new": ""})
     repeat()
     write({"repo/new": "fox"})
@@ -648,8 +645,8 @@ def test_the_suggested_setting_clears_a_row_until_it_is_removed():
 
 @pytest.mark.slow
 def test_a_plugin_is_not_advised_to_ignore_its_weights_or_to_use_requires():
-    write({"model.py": define_method("ours", "open('notes.json').read(); level = int(open('repo/runs/1.pt').read())")})
-    write({"notes.json": 1})
+    body = "Path('notes.json').read_text(); level = int(Path('repo/runs/1.pt').read_text())"
+    write({"model.py": define_method("ours", body), "notes.json": 1})
     run_plugin()
     write({"notes.json": 2, "repo/runs/1.pt": 120})
     with pytest.raises(ConfigError) as refusal:
@@ -670,10 +667,11 @@ def test_an_unwatched_file_of_a_metric_neither_repeats_nor_mixes_scores():
         run_plugin(seeds=[0, 1])
 
 
-def run_with_loras(seeds, **options):
-    """Run a program that selects its LoRA by the seed, unless the variable LORA is set."""
-    prepend_to_script("open(f\"loras/{os.getenv('LORA') or sys.argv[2]}.pt\").read(); del sys.argv[2]")
-    run_program("python", "sample.py", "{out_dir}", "{seed}", seeds=seeds, **options)
+def run_with_loras(num_prompts, **options):
+    """Run a program that selects a LoRA for each group of prompts, unless the variable LORA is set."""
+    prepend_to_script("open('loras/%s.pt' % os.getenv('LORA', sys.argv.pop()[0])).read()")
+    write({"prompts.txt": "\n".join(["0 foxes", "0 owls", "1 bus", "1 car", "0 cats"][:num_prompts])})
+    run_sample("{prompt}", prompts="prompts.txt", **options)
 
 
 @pytest.fixture
@@ -684,11 +682,12 @@ def _loras():
 @pytest.mark.slow
 @pytest.mark.usefixtures("_loras")
 def test_a_bundle_keeps_the_verdict_on_chosen_weights_without_times_and_variables(monkeypatch):
-    run_with_loras([0, 1])
+    run_with_loras(2)
+    run_with_loras(4)
     publish("out", 1, Path("chosen.zip"))
     assert not describe_mixed_videos(open_records("chosen.zip").records())
     monkeypatch.setenv("LORA", "3")
-    run_with_loras([0, 1, 2])
+    run_with_loras(5)
     publish("out", 1, Path("mixed.zip"))
     assert describe_mixed_videos(open_records("mixed.zip").records())
     with zipfile.ZipFile("mixed.zip") as bundle:
@@ -708,24 +707,25 @@ def test_two_folders_with_other_weights_for_one_video_are_two_models():
 @pytest.mark.slow
 @pytest.mark.usefixtures("_loras")
 def test_one_acceptance_covers_retrained_weights_and_they_stay_watched():
-    run_with_loras([0, 1])
+    run_with_loras(2)
+    run_with_loras(4)
     write({"repo/loras/0.pt": 10})
-    run_with_loras([0, 1], prompts=2, accept_changes=True)
+    run_with_loras(5, accept_changes=True)
     assert not list_mixtures()
-    assert_watched("repo/loras/0.pt", 20, lambda: run_with_loras([0, 1]))
+    assert_watched("repo/loras/0.pt", 20, lambda: run_with_loras(4))
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("_loras")
 def test_accepted_weights_whose_hashes_were_erased_are_watched_again(monkeypatch):
-    run_with_loras([0])
+    run_with_loras(2)
     monkeypatch.setenv("LORA", "1")
-    run_with_loras([0, 1])
-    run_with_loras([0, 1], accept_changes=True)
+    run_with_loras(4)
+    run_with_loras(4, accept_changes=True)
     store = Store("out")
     for record in store.records():
         erased = {name: IGNORED for name in record.fingerprints if "loras/" in name}
         store.save(replace(record, fingerprints={**record.fingerprints, **erased}, weight_origins=None))
-    run_with_loras([0, 1])
+    run_with_loras(4)
     assert not list_mixtures()
-    assert_watched("repo/loras/0.pt", 10, lambda: run_with_loras([0, 1]))
+    assert_watched("repo/loras/0.pt", 10, lambda: run_with_loras(4))
