@@ -325,6 +325,7 @@ def report(
     highlight: str = "",
     filmstrip: str = "",
     review_prompts: int = 0,
+    questions: str | Sequence[str] = (),
     all_runs: bool = False,
     compact: bool = False,
     profile: str | Path = "",
@@ -369,6 +370,8 @@ def report(
             file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
+        questions: Up to five questions that the blind comparison asks about each pair. With `highlight`, it shows only
+            the pairs that include that model.
         all_runs: Whether to include the videos that are not shown, such as a sweep's earlier settings.
         profile: Build this protocol's table from the result files in `runs` and `imports` alone, without videos.
         names: With `profile`, the pattern of the videos' file names, as in `score`. `{model}` may also be a folder.
@@ -401,6 +404,7 @@ def report(
         highlight=highlight,
         filmstrip=filmstrip,
         review_prompts=review_prompts,
+        questions=tuple(_to_strings(questions)),
         all_runs=all_runs,
         accept_changes=accept_changes,
         plugins=_to_strings(plugins),

@@ -146,6 +146,14 @@ def _parse_lengths(
     help="Write blind-review.zip and blind-comparison.zip, with the videos of N random prompts, for other people to "
     "judge. Without it, only the report's page offers these studies.",
 )
+@click.option(
+    "--question",
+    "questions",
+    multiple=True,
+    metavar="TEXT",
+    help="A question that the blind comparison asks about each pair, such as 'Visual quality'. Repeat it for up to "
+    "five. With --highlight, only the pairs that include that model are shown. Default: which video is better.",
+)
 @click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
 @click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the figures.")
 @click.option(
@@ -226,7 +234,8 @@ def report(
         archives = [name for name in (REVIEW_ARCHIVE, COMPARISON_ARCHIVE) if name in list_report_files(page.parent)]
         if archives:
             hint = f". Pass --report {quote_argument(str(folder))} when you import their answers" if folder else ""
-            log_message(f"note: send reviewers only {join_words(archives, 'or')} from the report's folder{hint}")
+            sized = [f"{name} ({(page.parent / name).stat().st_size / 1e6:,.1f} MB)" for name in archives]
+            log_message(f"note: send reviewers only {join_words(sized, 'or')} from the report's folder{hint}")
         files = {*list_report_files(page.parent)}.difference(progress.empty_curves) if progress.has_summary else set()
         print_output(format_paths(str(address), files, options.bundle, screen))
         for store in stores:

@@ -7,9 +7,8 @@ from itertools import combinations
 from typing import NamedTuple
 
 from bench._system.console import count_noun, escape_text, pluralize
-from bench._system.grouping import group_by
 from bench.human_eval.bradley_terry import Strength, pairwise_accuracy
-from bench.human_eval.judgements import Judgement, fit_judgements, load_saved_judgements
+from bench.human_eval.judgements import Judgement, fit_judgements, group_by_question, load_saved_judgements
 from bench.report_content.sections.report import Report
 
 
@@ -72,11 +71,11 @@ def summarize_judgements(report: Report) -> HumanStudy | None:
     judgements, others = load_saved_judgements(report.results.sources)
     if not judgements and not others:
         return None
-    by_question = group_by(judgements, lambda judgement: judgement.question)
+    by_question = group_by_question(judgements, report.questions)
     evaluations = []
-    for question in sorted(by_question):
+    for question, answers in by_question.items():
         heading = f"Question: {question or 'not stated'}" if len(by_question) > 1 else ""
-        evaluations.append(_evaluate_question(report, by_question[question], heading))
+        evaluations.append(_evaluate_question(report, answers, heading))
     judges = [judgement.judge for judgement in judgements]
     return HumanStudy(evaluations, others, len(set(judges) - {""}), judges.count(""))
 

@@ -85,6 +85,11 @@ ANSWER_TIME = "time"
 PAGE_ID = re.compile(r"[0-9a-f]{16}")
 """The random id that the page gives an answer."""
 
+TYPED_FIELDS = frozenset({"judge", "question", "criterion"})
+"""The fields of the page and of a bundle that a person has typed. "NA" is a text like any other there."""
+
+_WHOLE_FLOAT = re.compile(r"-?\d+\.0")
+
 Cells = tuple[str, ...]
 """The values of a row in some columns."""
 
@@ -142,9 +147,10 @@ class Export:
         """All rows, including skipped and repeated ones."""
         names = [name for name in self.content if QUESTION_COLUMN.fullmatch(normalize_column_name(name))]
         shared = {name: self.content.get(name) for name in ("judge", *names)}
+        verbatim = TYPED_FIELDS if self.has_page_fields else frozenset()
         rows = []
         for number, fields in enumerate(self.content["answers"], start=1):
-            cells = _normalize_cells({**shared, **fields})
+            cells = _normalize_cells({**shared, **fields}, verbatim)
             rows.append(Answer(self.path, number, cells.get("id", ""), cells, fields))
         return rows
 
@@ -187,9 +193,18 @@ class Export:
     @cached_property
     def is_from_page(self) -> bool:
         """Whether the page has exported the file, so that its ids identify answers in all files."""
-        has_page_fields = "run" in self.content or TAKEN_BACK in self.content
         has_page_ids = all(PAGE_ID.fullmatch(row.id) for row in self.rows)
-        return has_page_fields and has_page_ids and not _list_ambiguous_ids(self.rows)
+        return self.has_page_fields and has_page_ids and not _list_ambiguous_ids(self.rows)
+
+    @property
+    def has_page_fields(self) -> bool:
+        """Whether the file has the top-level fields that the page writes."""
+        return "run" in self.content or TAKEN_BACK in self.content
+
+    @property
+    def judge(self) -> str:
+        """The normalized name that the file states for all of its rows, or ""."""
+        return _normalize_cells({"judge": self.content.get("judge")}, TYPED_FIELDS).get(PERSON, "")
 
     @property
     def import_time(self) -> int:
@@ -332,12 +347,15 @@ def _list_ambiguous_ids(rows: Iterable[Answer], round_columns: Set[str] = frozen
     return [group[0].id for group in groups.values() if len({row.select(CHOICE_COLUMNS) for row in group}) > 1]
 
 
-def _normalize_cells(fields: Mapping[str, Any]) -> dict[str, str]:
+def _normalize_cells(fields: Mapping[str, Any], verbatim: Set[str]) -> dict[str, str]:
     cells = {}
     for name, value in fields.items():
         is_other_spelling = name not in COLUMNS.columns and COLUMNS.match_exact(name)  # `ID` is also stored as `id`.
-        text = "" if value is None else str(value).removesuffix(".0")  # pandas turns integers with gaps into floats.
-        if text not in MISSING_VALUES and not is_other_spelling:
+        text = "" if value is None else str(value)
+        if _WHOLE_FLOAT.fullmatch(text):  # pandas turns integers with gaps into floats.
+            text = text.removesuffix(".0")
+        is_missing = not text or (text in MISSING_VALUES and name not in verbatim)
+        if not is_missing and not is_other_spelling:
             cells[name] = text.lower() if name == "answer" else text
     if person := _find_name(cells):
         cells[PERSON] = unicodedata.normalize("NFKC", person).strip().casefold()

@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from bench._system.console import abbreviate, count_noun, escape_text, log_message, pluralize
-from bench._system.portability import chain_commands, join_arguments
+from bench._system.grouping import group_by
+from bench._system.portability import chain_commands, join_arguments, quote_argument
 from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError, StoreError
 from bench.human_eval.bradley_terry import Strength, estimate_strengths
@@ -28,6 +29,7 @@ from bench.human_eval.exports import (
     CHOICES,
     COLUMNS,
     HAS_ALIASES,
+    PAGE_ID,
     PERSON,
     SEPARATES_ROUNDS,
     TAKEN_BACK,
@@ -38,7 +40,7 @@ from bench.human_eval.exports import (
     list_distinct_answers,
     list_taken_back,
 )
-from bench.human_eval.questions import find_questions
+from bench.human_eval.questions import find_questions, identify_question
 from bench.human_eval.video_names import CONTENT_FIELDS, VideoNames
 from bench.inputs.tables.reader import UnknownColumnsError, read_table
 from bench.store.answer_backups import back_up_before_removal
@@ -70,6 +72,7 @@ class Judgement:
         answer: "a", "b" or "tie".
         question: The question that was answered, or "" if none is stated.
         judge: The judge's normalized name, or "" if none is stated.
+        origin: The stored file of the answer, and the number of its row.
     """
 
     first: Record
@@ -77,6 +80,12 @@ class Judgement:
     answer: str
     question: str = ""
     judge: str = ""
+    origin: tuple[str, int] = ("", 0)
+
+    @property
+    def wins(self) -> dict[str, float]:
+        """The wins of both models, by method. A tie is half a win for each."""
+        return dict(zip((self.first.method, self.second.method), _WINS[self.answer], strict=True))
 
 
 def read_judgements(path: Path, sources: Sources, run: Path) -> list[Judgement]:
@@ -211,6 +220,7 @@ def describe_imports(copies: Mapping[Path, Path], before: Sequence[Export], sour
     exports = {export.path.name: export for export in load_exports(sources)}
     names = VideoNames(sources)
     superseded = find_superseded([*exports.values()])
+    counted = list_counted_answers([*exports.values()])
     earlier = list(before)
     messages = []
     for path, copy in copies.items():
@@ -219,6 +229,7 @@ def describe_imports(copies: Mapping[Path, Path], before: Sequence[Export], sour
             continue
         others = [other for other in exports.values() if other is not export]
         warnings = describe_possible_versions(export, identify_origin(path, run), others)
+        warnings += _describe_other_browsers(export, counted)
         if export.ambiguous_ids:
             warnings.append(_describe_ambiguous_ids(export))
         sentences = [
@@ -258,6 +269,20 @@ def _describe_repeated_pairs(export: Export, superseded: Mapping[str, Answer]) -
         "If the files are from two people or on two questions, change `judge` or add a field `question` in one of "
         "them, and import it again"
     )
+
+
+def _describe_other_browsers(export: Export, counted: Sequence[Answer]) -> Iterator[str]:
+    """Yield a warning for each other file of a judge who takes back answers. A browser knows only its own answers."""
+    if not export.judge or not export.split_field(TAKEN_BACK):
+        return
+    own = [answer for answer in counted if answer.cells.get(PERSON) == export.judge and PAGE_ID.fullmatch(answer.id)]
+    elsewhere = group_by((answer for answer in own if answer.id not in export.ids), lambda answer: answer.path)
+    for path, answers in elsewhere.items():
+        yield (
+            f"takes back answers, but not the {count_noun(len(answers), 'answer')} that {_list_people(answers)} gave "
+            "in another browser or study. An older answer counts again once its replacement is taken back. To drop "
+            f"them, pass their stored copy to `judge --remove`: {escape_text(quote_argument(str(path)))}"
+        )
 
 
 def _list_people(answers: Iterable[Answer]) -> str:
@@ -372,6 +397,18 @@ def load_saved_judgements(sources: Sources) -> tuple[list[Judgement], int]:
     return _parse_answers(valid, VideoNames(sources)) if valid else ([], 0)
 
 
+def group_by_question(judgements: Iterable[Judgement], asked: Sequence[str] = ()) -> dict[str, list[Judgement]]:
+    """Return the judgements of each question. Those in `asked` come first, then the others by their first row."""
+    positions = {identify_question(question): position for position, question in enumerate(asked)}
+    groups = group_by(judgements, lambda judgement: judgement.question)
+
+    def locate(question: str) -> tuple[int, int, str]:
+        first_row = min(judgement.origin[1] for judgement in groups[question])
+        return positions.get(identify_question(question), len(asked)), first_row, question
+
+    return {question: groups[question] for question in sorted(groups, key=locate)}
+
+
 def fit_judgements(judgements: Sequence[Judgement]) -> dict[str, Strength]:
     """Return the strength of each judged method, strongest first."""
     by_prompt: dict[str, dict[tuple[str, str], float]] = {}
@@ -398,7 +435,7 @@ def _parse_answer(answer: Answer, names: VideoNames, question: str = "") -> list
     judgements = {}
     for first, second in product(names.find_videos(answer.fields, "a"), names.find_videos(answer.fields, "b")):
         if first.prompt_key == second.prompt_key and first.method != second.method:
-            judgement = Judgement(first, second, preference, question, judge)
+            judgement = Judgement(first, second, preference, question, judge, (answer.path.name, answer.number))
             judgements[first.prompt_key, first.method, second.method] = judgement
         elif (first.key, second.key) == (answer.fields.get("a"), answer.fields.get("b")):
             raise ConfigError(

@@ -4,7 +4,9 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 
+from bench._system.console import to_one_line
 from bench._system.grouping import group_by
+from bench.errors import ConfigError
 from bench.human_eval.exports import (
     COLUMNS,
     IDENTITY_COLUMNS,
@@ -14,6 +16,9 @@ from bench.human_eval.exports import (
     Answer,
 )
 from bench.inputs.tables.columns import normalize_column_name
+
+MAX_QUESTIONS = 5
+"""The most questions that the page asks about each pair."""
 
 MIN_REPEATED_PAIRS = 2
 """The number of pairs on which a person must have answered every question, if the column's name does not state one."""
@@ -26,24 +31,48 @@ _PERIOD_COLUMN = re.compile(r"(batch|day|date|week|wave|phase|pass|run|attempt|r
 _DATE = re.compile(r"\d{4}-\d\d-\d\d")
 
 
+def parse_questions(texts: Sequence[str]) -> tuple[str, ...]:
+    """Return the distinct values of `--question`, each on one line.
+
+    Raises:
+        ConfigError: A question is empty, or there are too many.
+    """
+    spellings = group_by(map(to_one_line, texts), identify_question)
+    if "" in spellings:
+        raise ConfigError("--question is empty. Pass its text, such as --question 'Visual quality'")
+    if len(spellings) > MAX_QUESTIONS:
+        raise ConfigError(
+            f"--question: got {len(spellings)} questions, but a comparison asks at most {MAX_QUESTIONS}. "
+            "Ask the others in a second report, with its own --out"
+        )
+    return tuple(first for first, *_ in spellings.values())
+
+
 def find_questions(answers: Sequence[Answer], *, anonymize: bool = False) -> dict[Answer, str]:
-    """Return the question of each answer, or "" if it has none.
+    """Return the question of each answer, or "" if it has none. All spellings of a question become one.
 
     With `anonymize`, the values of a column that is not named like a question are numbered, since they may be private.
     """
     by_pair = group_by(answers, lambda answer: answer.select({PERSON, "a", "b"}))
     repeated_pairs = [rows for rows in by_pair.values() if len(rows) > 1]
     labels = {}
+    spellings: dict[str, str] = {}
     for column in sorted({name for answer in answers for name in answer.cells} - IDENTITY_COLUMNS):
         is_stated = _states_question(column, answers)
         if is_stated or _alternates(column, repeated_pairs):
             values = sorted({answer.cells[column] for answer in answers if column in answer.cells})
             for number, value in enumerate(values, start=1):
-                labels[column, value] = str(number) if anonymize and not is_stated else value.strip().casefold()
+                label = str(number) if anonymize and not is_stated else value.strip()
+                labels[column, value] = spellings.setdefault(identify_question(label), label)
     return {
         answer: ", ".join(sorted({labels[cell] for cell in answer.cells.items() if cell in labels}))
         for answer in answers
     }
+
+
+def identify_question(text: str) -> str:
+    """Return a form that is equal for the spellings of a question that differ only in case or spacing."""
+    return " ".join(text.split()).casefold()
 
 
 def _states_question(column: str, answers: Sequence[Answer]) -> bool:

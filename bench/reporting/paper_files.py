@@ -10,10 +10,13 @@ from bench.reporting.figures.model_curves import group_curves, list_means
 
 TABLE_1_FILE, PROTOCOL_FILE = "table1.tex", "protocol.tex"
 
+USER_STUDY_FILE = "user-study.tex"
+
 PAPER_FILES = {
     "ablation.tex": "the ablation table, with the differences from the baseline",
     TABLE_1_FILE: "Table 1, with the paper's three metrics",
     PROTOCOL_FILE: "the protocol's table with your results",
+    USER_STUDY_FILE: "the user study, with the share of the answers that prefer each model",
     "curves.pdf": "the stability curves, two columns wide",
     "curves-column.pdf": "the same curves, one column wide",
     "paper-table.tex": "the table, with one number per cell",

@@ -156,7 +156,8 @@ def _check_options(profile_name: str, folders: Sequence[str], options: ReportOpt
     if not arguments:
         raise ConfigError("--profile needs result files. Add --import MODEL=PATH, or a folder, for each model")
     unsupported = [field.name for field in fields(options) if field.name not in SUPPORTED_OPTIONS]
-    if given := [f"--{name.replace('_', '-')}" for name in unsupported if getattr(options, name)]:
+    flags = {name: f"--{name.replace('_', '-')}" for name in unsupported} | {"questions": "--question"}
+    if given := [flag for name, flag in flags.items() if getattr(options, name)]:
         raise ConfigError(
             f"--profile reads no videos, so it cannot be combined with {join_words(given)}. To add the videos, use "
             "`score --import`, and report its results folder"

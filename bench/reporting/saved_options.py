@@ -46,7 +46,7 @@ def require_saved_options(folder: Path) -> None:
     is_used = {
         "imported scores": fields.get("has_imports"),
         "--columns": fields.get("has_columns"),
-        "--prompts": fields.get("has_prompt_list") or fields.get("prompts", "") not in ("", SHARED_PROMPTS),
+        "--prompts": has_prompt_list(fields),
     }
     if unsaved := [option for option in is_used if is_used[option]]:
         raise ConfigError(f"it was written with {join_words(unsaved)}, and does not store the names of your files")
@@ -54,6 +54,11 @@ def require_saved_options(folder: Path) -> None:
         _decode_options(fields)
     except msgspec.ValidationError as cause:
         raise ConfigError(f"{FILE_LIST} is corrupt ({cause})") from cause
+
+
+def has_prompt_list(fields: Mapping[str, object]) -> bool:
+    """Return whether the saved options of a report limit it to a list of prompts."""
+    return bool(fields.get("has_prompt_list")) or fields.get("prompts", "") not in ("", SHARED_PROMPTS)
 
 
 def _decode_options(fields: Mapping[str, object]) -> ReportOptions:

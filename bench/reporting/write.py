@@ -17,6 +17,7 @@ from bench.analysis.records.sources import Sources
 from bench.analysis.records.training_runs import MAX_NAMED_RUNS
 from bench.analysis.scores import build_tidy_scores
 from bench.errors import ConfigError
+from bench.human_eval.questions import parse_questions
 from bench.report_content.sections.ablation import build_ablation
 from bench.report_content.sections.build import build_full_report, require_drift_values
 from bench.report_content.sections.fidelity_summary import fidelity_table
@@ -77,6 +78,7 @@ from bench.reporting.tables.protocol_table import build_paper_protocol_table, ta
 from bench.reporting.tables.review_table import build_review_tables
 from bench.reporting.tables.table import Table
 from bench.reporting.tables.table_1 import build_paper_table_1
+from bench.reporting.tables.user_study import build_user_study_table, summarize_user_study, tabulate_user_study
 from bench.reporting.terminal.report_summary import format_summary
 from bench.store.external_videos import describe_inaccessible
 from bench.store.file_operations import path_exists
@@ -109,6 +111,7 @@ def write_report_files(
     report = add_shorter_lengths(report, unshortened, options)
     report = load_own_columns(report, options.columns)
     report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
+    report = replace(report, questions=parse_questions(options.questions))
     report = replace(report, ablation=build_ablation(report, options))
     report = replace(report, clip_curves=build_clip_curves(report))
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
@@ -221,7 +224,7 @@ def _write_videos(
     if options.review_prompts and review_sample.obstacle:
         log_message(f"warning: the page offers no blind review. {review_sample.obstacle}")
     elif options.review_prompts:
-        write_blind_archives(report.results, review_sample, previews, folder, progress)
+        write_blind_archives(report, review_sample, previews, folder, progress)
     return _PageVideos(previews, (sampled_keys, sampling_note), review_sample)
 
 
@@ -340,7 +343,16 @@ def build_text_files(report: Report) -> dict[str, str]:
         texts["stability.tex"] = _format_latex([stability, *build_review_tables(report, "stability-review")], report)
     if costs := build_cost_tables(report):
         texts["costs.tex"] = _format_latex(costs, report)
-    return texts
+    return texts | build_user_study_files(report)
+
+
+def build_user_study_files(report: Report) -> dict[str, str]:
+    """Return the table of the blind comparison as LaTeX, Markdown and CSV, by file name. Empty without answers."""
+    study = summarize_user_study(report)
+    if study is None:
+        return {}
+    table = build_user_study_table(study)
+    return format_table_files(table, report) | {f"{table.name}.csv": format_csv(tabulate_user_study(study))}
 
 
 def format_table_files(table: Table, report: Report) -> dict[str, str]:

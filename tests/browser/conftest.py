@@ -9,8 +9,9 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from importlib import import_module
 from pathlib import Path
-from threading import Thread
+from threading import Event, Thread
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -78,6 +79,7 @@ def skip_or_fail(what: str) -> None:
 
 def write_page(store: Store, **arguments: object) -> Path:
     """Write a report with placeholders for the plots' PDF files, which take long and to which the page only links."""
+    import_module("bench.reporting.write")  # A module that imported `save_pdf` below would keep the placeholder.
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("bench.reporting.figures.saving.save_pdf", lambda _, name, folder: folder.write_text(name, "PDF"))
         return write_report(store, **arguments)
@@ -213,9 +215,9 @@ def page(browser: Chrome, report: Path) -> Chrome:
 
 
 @contextmanager
-def serve(report: Path) -> Iterator[str]:
+def serve(report: Path, handler_class: type[SimpleHTTPRequestHandler] = SimpleHTTPRequestHandler) -> Iterator[str]:
     """Serve a page as `python -m http.server` does, which is without range requests, and yield its URL."""
-    handler = partial(SimpleHTTPRequestHandler, directory=report.parent)
+    handler = partial(handler_class, directory=report.parent)
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         Thread(target=server.serve_forever, args=(0.05,)).start()
         try:
@@ -229,6 +231,25 @@ def serve_without_videos(report: Path, folder: Path) -> Iterator[tuple[str, Call
     """Serve a copy of a page in `folder`. Yield its URL, and a function that adds its videos."""
     with serve(Path(shutil.copy(report, folder))) as url:
         yield url, partial(shutil.copytree, report.parent / "videos", folder / "videos")
+
+
+@contextmanager
+def serve_with_stalled_videos(report: Path) -> Iterator[tuple[str, Callable[[], None]]]:
+    """Serve a page, but answer no request for a video. Yield its URL, and a function that lets later requests pass."""
+    has_recovered, is_finished = Event(), Event()
+
+    class StallingHandler(SimpleHTTPRequestHandler):
+        def do_GET(self) -> None:
+            if self.path.endswith(".mp4") and not has_recovered.is_set():
+                is_finished.wait()
+            else:
+                super().do_GET()
+
+    with serve(report, StallingHandler) as url:
+        try:
+            yield url, has_recovered.set
+        finally:
+            is_finished.set()
 
 
 def open_page(

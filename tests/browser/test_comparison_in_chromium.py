@@ -1,23 +1,37 @@
 """Operate the blind comparison with real clicks and keys, and import its answers."""
 
+import csv
 import itertools
 import json
 import random
 import shutil
+from collections import defaultdict
 from contextlib import contextmanager
 
 import pytest
 
 from bench.analysis.records.sources import gather
 from bench.human_eval.judgements import load_saved_judgements, save_exports
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
+from bench.reporting.interchange.blind_archives import COMPARISON_ARCHIVE
+from bench.store.reviews import make_alias
 from bench.store.store import Store
-from tests.browser.conftest import launch_browser, open_page, open_study, serve_without_videos
+from tests.browser.conftest import (
+    launch_browser,
+    open_page,
+    open_study,
+    serve_with_stalled_videos,
+    serve_without_videos,
+)
+from tests.conftest import shared_data
 from tests.support.browser import (
+    DOWN,
     ENTER,
     HOME,
     RIGHT,
     SPACE,
+    UP,
     act,
     click,
     download,
@@ -31,11 +45,14 @@ from tests.support.browser import (
     wait_for_script,
     wait_until,
 )
+from tests.support.commands import call
 from tests.support.sample_run import FPS, NUM_FRAMES
 
 pytestmark = pytest.mark.slow
 
 ACCEPTS_ANSWER = "return document.querySelector('[data-answer=a]').ariaDisabled === 'false'"
+
+QUESTIONS = ("Visual quality", "NA", "Fits <b>the prompt</b> & 100%?")
 
 
 @pytest.fixture
@@ -405,6 +422,7 @@ def test_an_archive_without_its_videos_takes_no_answer(browser, archives, tmp_pa
 def test_start_shows_each_video_above_its_button(browser, study, width, height):
     page = start(browser, study, width=width, height=height)
     assert is_in_window(page, find(page, "#judge-play"))
+    assert is_in_window(page, find(page, "#judge-prompt"))
     for side in "ab":
         video, button = find(page, f"#judge-{side} video"), find(page, f"[data-answer={side}]")
         assert is_in_window(page, video)
@@ -426,3 +444,95 @@ def test_the_summary_links_to_the_strengths_and_counts_the_judges(browser, study
     click(page, "#people a")
     assert is_in_window(page, find(page, "[aria-label=Strengths]"))
     assert texts(page, "[aria-label=Strengths] td:first-of-type") == ["0.00", "0.00"]
+
+
+def test_a_stalled_pair_says_so_and_loads_after_a_retry(browser, archives):
+    with serve_with_stalled_videos(archives["comparison"]) as (url, recover):
+        page = start(browser, url)
+        wait_until(lambda: "Loading" in find(page, "#judge-load-failure").text)
+        recover()
+        click(page, ".retry")
+        answer(page, "a")
+        assert read_count(page) == 1
+
+
+def write_archive(results, **options):
+    """Write a report that asks `QUESTIONS`, and return the page of its unpacked comparison."""
+    folder = write_report(results, options=ReportOptions(review_prompts=4, questions=QUESTIONS, **options)).parent
+    shutil.unpack_archive(folder / COMPARISON_ARCHIVE, results.path.parent / "archive")
+    return results.path.parent / "archive" / "index.html"
+
+
+def read_choices(page):
+    return texts(page, ".question [aria-pressed=true]")
+
+
+@pytest.mark.usefixtures("without_figures")
+def test_a_pair_is_stored_once_all_questions_are_answered_and_its_draft_survives_a_reload(browser, results):
+    page = start(browser, write_archive(results), width=390, height=664)
+    assert texts(page, ".question span") == list(QUESTIONS)
+    pair = read_pair(page)
+    wait_for_script(page, ACCEPTS_ANSWER)
+    press(page, "a", UP, "b", DOWN, "t")
+    page.refresh()
+    assert (read_pair(page), read_choices(page), read_count(page)) == (pair, ["B", "Tie"], 0)
+    wait_for_script(page, ACCEPTS_ANSWER)
+    click(page, ".question:nth-child(2) [data-answer=a]")
+    assert (read_choices(page), read_count(page)) == ([], 1)
+    judgements = import_file(export(page, results), results)
+    assert [(own.question, own.answer) for own in judgements] == list(zip(QUESTIONS, ["b", "a", "tie"], strict=True))
+
+    answer(page, "a")
+    click(page, "#judge-undo")
+    assert (read_choices(page), read_count(page)) == ([], 1)
+    click(page, "#judge-undo")
+    assert (read_pair(page), import_answers(page, results)) == (pair, [])
+
+
+def simulate_judge(page, methods, wins, generator):
+    """Answer all pairs at random, and add each answer to `wins`, by model and question."""
+    data = json.loads(find(page, "#judge-data").get_attribute("textContent"))
+    aliases = {video["src"]: video["id"] for group in data["groups"] for video in group}
+    while find(page, "#judge-stage").is_displayed():
+        wait_for_script(page, ACCEPTS_ANSWER)
+        a, b = (methods[aliases["/".join(source.split("/")[-2:])]] for source in read_pair(page))
+        for question in QUESTIONS:
+            key, wins_of_a = generator.choice([("a", 1), ("b", 0), ("t", 0.5)])
+            press(page, key)
+            wins[a, b, question].append(wins_of_a)
+            wins[b, a, question].append(1 - wins_of_a)
+
+
+def check_simulated_study(browser, results, highlight, num_answers):
+    """Let three simulated judges answer on the page, and compare the table with a count of their keys."""
+    methods = {make_alias(record): record.method for record in results.records()}
+    wins = defaultdict(list)
+    page = open_study(browser, write_archive(results, highlight=highlight))
+    files = []
+    for name in ("Simulated 1", "Simulated 2", "nan"):
+        simulate_judge(enter_name(page, name), methods, wins, random.Random(name))
+        files.append(export(page, results).rename(results.path.parent / f"{name}.json"))
+        click(page, "#judge-change")
+    assert call("judge", *map(str, files), "--run", str(results.path)) == 0
+
+    latex = (results.path / "report" / "user-study.tex").read_text()
+    assert f"3 judges gave {num_answers} answers" in latex
+    rows = list(csv.DictReader((results.path / "report" / "user-study.csv").read_text().splitlines()))
+    assert [row["method"] for row in rows] == [highlight] * (len(set(methods.values())) - 1)
+    for row, question in itertools.product(rows, QUESTIONS):
+        counted = wins[highlight, row["opponent"], question]
+        assert float(row[f"{question}_percent"]) == pytest.approx(100 * sum(counted) / len(counted))
+        assert f"& {100 * sum(counted) / len(counted):.1f} " in latex
+
+
+@pytest.mark.usefixtures("without_figures")
+def test_the_table_counts_the_answers_of_three_simulated_judges(browser, results):
+    check_simulated_study(browser, results, "steady", num_answers=3 * 3 * 3)
+
+
+@pytest.mark.by_hand
+@pytest.mark.usefixtures("without_figures")
+def test_the_table_counts_the_answers_of_three_simulated_judges_on_real_videos(browser, tmp_path):
+    manifest = shared_data("real", "resampling.csv")
+    assert call("score", str(manifest), "--metrics", "scuts", "--out", str(tmp_path / "run")) == 0
+    check_simulated_study(browser, Store(tmp_path / "run"), "resampling-forcing", num_answers=3 * 28 * 3)

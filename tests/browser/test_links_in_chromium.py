@@ -98,6 +98,7 @@ def follow(page, link, downloads):
         assert is_in_window(page, find(page, ".playback > *"))
         if texts(page, "#video-dialog button"):
             click(page, "#video-dialog button")
+            wait_for_script(page, "return !history.state?.hasDialog")
         return False
     if address.startswith("#compare?"):
         query = parse_qs(address.partition("?")[2])
@@ -175,6 +176,22 @@ def test_a_finding_leads_the_keyboard_to_its_player_and_names_its_frame_also_aft
     assert_at_players()
     press(page, SPACE)
     assert page.execute_script("return compareClock.playing")
+    page.back()
+    wait_until(lambda: page.switch_to.active_element.get_dom_attribute("href"))
+    assert is_in_window(page, find(page, ".further-finding a[href^='#compare']"))
+
+
+def test_back_closes_a_preview_and_leaves_the_page_in_place(browser, study):
+    page = open_page(browser, study, height=500)
+    click(page, "nav [href='#details']", "#videos summary")
+    for close in (page.back, lambda: click(page, "#video-dialog button")):
+        click(page, "#videos .play")
+        place = page.execute_script("return [scrollY, location.hash]")
+        close()
+        wait_for_script(page, "return !document.querySelector('#video-dialog video') && !history.state?.hasDialog")
+        assert page.execute_script("return [scrollY, location.hash]") == place
+    page.back()
+    wait_for_script(page, "return !location.hash")
 
 
 def test_back_from_a_video_keeps_the_order_of_a_sorted_table(browser, external):

@@ -252,3 +252,16 @@ def test_a_link_to_a_frame_seeks_at_any_frame_rate_and_shows_its_model(page: Chr
     assert page.execute_script("return document.getElementById('said').textContent") == PROMPTS[2].text
     assert page.execute_script("return compareClock.fps") == 24
     assert page.execute_script("return compareClock.time") == pytest.approx(20.5 / FPS, abs=0.5 / 24)
+
+
+def test_the_players_pause_behind_the_play_bar_of_a_phone(browser, study):
+    page = open_page(browser, study, width=390, height=400)
+    wait_for_videos(page)
+    click(page, "#play")
+    reveal(page, "#grid video")
+    wait_for_script(page, IS_PLAYING)
+    page.execute_script(
+        "const findBottom = (selector) => document.querySelector(selector).getBoundingClientRect().bottom;"
+        "for (const _ of [1, 2]) scrollBy(0, findBottom('#grid video') - findBottom('.clock'));"
+    )
+    wait_for_script(page, "return compareClock.isSuspended")

@@ -122,3 +122,14 @@ def test_a_phone_prints_the_pages_of_a_desktop_with_whole_charts_and_names_the_c
     assert page.execute_script(
         "return [...document.querySelectorAll('section > * > figure img')].every((i) => i.complete)"
     )
+
+
+def test_each_printed_page_of_curves_has_their_axis_and_no_page_has_a_hint(browser, study, tmp_path):
+    page = open_page(browser, study)
+    click(page, ".lane[data-method=blurry]", ".lane[data-method=steady]", "#details summary")
+    axis = " ".join(texts(page, ".axis span"))
+    sheets = [read_text(sheet) for sheet in print_pages(page, tmp_path)]
+    with_curves = [sheet for sheet in sheets if "Share of videos not yet failed" in sheet]
+    assert len(with_curves) > 1
+    assert all(axis in sheet for sheet in with_curves)
+    assert "Click" not in " ".join(sheets)

@@ -10,7 +10,15 @@ from bench.human_eval.review_import import import_review
 from bench.reporting import write_report
 from bench.store.reviews import merge_reviews, read_review, restore_answers
 from bench.store.store import Store
-from tests.browser.conftest import AXE, open_page, open_study, serve_without_videos, skip_or_fail
+from tests.browser.conftest import (
+    AXE,
+    open_page,
+    open_study,
+    serve_with_stalled_videos,
+    serve_without_videos,
+    skip_or_fail,
+)
+from tests.support import browser as actions
 from tests.support.browser import (
     END,
     ENTER,
@@ -23,15 +31,14 @@ from tests.support.browser import (
     SHIFT,
     SPACE,
     act,
-    click,
     download,
     drag,
     find,
     is_in_window,
-    press,
     read_settled_times,
     texts,
     wait_for_script,
+    wait_until,
 )
 from tests.support.sample_run import FPS, NUM_FRAMES
 
@@ -43,6 +50,23 @@ const { played } = document.querySelector(".playback video");
 return played.length && [played.start(0)];
 """
 IS_PLAYING = "return !document.querySelector('#review video').paused"
+HAS_LOADED = """
+const videos = [...document.querySelectorAll("#review-stage:not([hidden]) video")];
+return videos.every((video) => video.readyState >= 2 || video.error);
+"""
+
+
+def press(page, *keys):
+    """Press each key once the picture shows, as a reviewer does."""
+    for key in keys:
+        wait_for_script(page, HAS_LOADED)
+        actions.press(page, key)
+
+
+def click(page, *targets):
+    for target in targets:
+        wait_for_script(page, HAS_LOADED)
+        actions.click(page, target)
 
 
 @pytest.fixture
@@ -323,3 +347,56 @@ def test_the_video_and_the_buttons_fit_on_a_phone(browser, archives, width, heig
     assert len(controls) == 21
     assert [control.text for control in controls if not is_in_window(page, control)] == []
     assert "Mark the third cut or jump" in texts(page, "#review-kinds span")
+    assert find(page, "#review-kinds span").value_of_css_property("font-size") == "12px"
+    assert find(page, "#review video").size["height"] > 200
+    prompt = find(page, "#review-prompt")
+    assert is_in_window(page, prompt)
+    clamped = prompt.size["height"]
+    click(page, prompt)
+    assert prompt.size["height"] > 2 * clamped
+
+
+def test_a_stalled_video_takes_no_answer_until_a_retry_shows_it(browser, archives, tmp_path):
+    with serve_with_stalled_videos(archives["review"]) as (url, recover):
+        page = open_study(browser, url)
+        actions.press(page, "Cy", ENTER)
+        wait_until(lambda: "Loading" in find(page, "#review-load-failure").text)
+        actions.press(page, "n", ENTER)
+        assert find(page, "#review-progress").text.endswith("video 1 of 2")
+        recover()
+        actions.click(page, ".retry")
+        press(page, HOME, "l", ENTER)
+        assert export(page, tmp_path) == [("loop", 0, "")]
+        assert texts(page, ".retry") == []
+
+
+def test_the_comment_keeps_the_focus_until_its_answer_is_saved(review, tmp_path):
+    press(review, "n", ENTER, "c", "blue", ENTER, " hue")
+    for target in ("#review-save", "#review video", "#review-scrub", "#review-frames a", "[data-kind=loop]"):
+        act(review).click(find(review, target)).perform()
+        press(review, " due")
+    press(review, ENTER, "n", ENTER)
+    assert export(review, tmp_path) == [("none", None, ""), ("loop", 0, "blue hue" + " due" * 5), ("none", None, "")]
+
+
+def test_undo_of_a_wrong_kind_keeps_the_new_comment(review):
+    press(review, "n", ENTER, PAGE_UP, "c", "a long comment")
+    click(review, "[data-kind=loop]", "#review-undo")
+    assert read_form(review) == (["No failure"], "a long comment")
+
+
+def test_other_is_saved_only_with_a_description(review, tmp_path):
+    press(review, HOME, "o", " ", ENTER)
+    assert "Describe" in find(review, "#review-status").text
+    press(review, "fog", ENTER)
+    assert export(review, tmp_path) == [("other", 0, "fog")]
+
+
+def test_the_full_screen_enlarges_the_video_and_ends_with_the_review(review):
+    width = find(review, "#review video").size["width"]
+    click(review, "#review-full-screen")
+    wait_for_script(review, "return !!document.fullscreenElement")
+    assert find(review, "#review video").size["width"] > 1.3 * width
+    press(review, *["n", ENTER] * 6)
+    wait_for_script(review, "return !document.fullscreenElement")
+    assert is_in_window(review, find(review, "#review-export"))

@@ -75,6 +75,7 @@ class Report:
         title: The heading of the page. Empty for the name of the run.
         ablation: The tests against the user's baseline, or None without one.
         highlight: The method that the figures emphasize, or empty.
+        questions: The questions that the blind comparison asks about each pair.
         own_columns: The user's columns for the main table and the ablation.
         citations: The BibTeX keys of each model, by method or by the title of a published model.
         drift: The drift that stands beside the scores, or None. It is the last of `columns`.
@@ -106,6 +107,7 @@ class Report:
     title: str = ""
     ablation: Ablation | None = None
     highlight: str = ""
+    questions: tuple[str, ...] = ()
     own_columns: tuple[OwnColumn, ...] = ()
     citations: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     drift: DriftColumn | None = None

@@ -46,6 +46,7 @@ class ReportOptions:
     frames: int | None = None
     seconds: float | None = None
     review_prompts: int = 0
+    questions: tuple[str, ...] = ()
     all_runs: bool = False
     compact: bool = False
     accept_changes: bool = False

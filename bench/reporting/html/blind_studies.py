@@ -1,7 +1,8 @@
 """Choose the videos that the page offers for the blind studies, and describe them without their models and scores."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import combinations
 from typing import Any, NamedTuple
 
 from bench._system.console import count_noun
@@ -123,11 +124,27 @@ def describe_comparison_form(report: Report, previews: Previews) -> dict[str, ob
     shown = [record for record in report.results.records if record.method in models and record.key in previews.by_key]
     groups = group_by(shown, lambda record: (record.prompt_key, record.seed))
     entries = []
-    for records in groups.values():
+    for records in choose_rivals(groups.values(), report):
         texts = list_shared_texts(report.results, records[0])
         entries.append([{**_describe_video(record, texts, previews), "key": record.key} for record in records])
     content = {"study": f"{report.info.name}, {report.info.created}", "run": report.info.name, "groups": entries}
-    return {"judge_data": to_script_json(content)}
+    return build_comparison_form(content, report.questions)
+
+
+def choose_rivals(groups: Iterable[Sequence[Record]], report: Report) -> list[Sequence[Record]]:
+    """Return the groups of videos within which the comparison shows every pair, given those of each prompt and seed.
+
+    With questions and a highlighted model, these are the pairs that include that model. They keep the videos' order.
+    """
+    if not (report.questions and report.highlight):
+        return list(groups)
+    pairs = (pair for records in groups for pair in combinations(records, 2))
+    return [pair for pair in pairs if report.highlight in {record.method for record in pair}]
+
+
+def build_comparison_form(content: Mapping[str, object], questions: Sequence[str]) -> dict[str, object]:
+    """Return the questions of `judge_form.html.j2`, and the data of its script."""
+    return {"judge_questions": questions, "judge_data": to_script_json({**content, "questions": questions})}
 
 
 def _describe_video(record: Record, texts: Sequence[str], previews: Previews) -> dict[str, Any]:

@@ -41,7 +41,7 @@ from metrics.cards import MetricCard, load_cards
 
 STUDY_SCRIPTS = (
     *("storage.js", "people.js", "study_input.js", "study_player.js"),
-    *("earlier_answers.js", "judge.js", "review_answers.js", "review.js"),
+    *("earlier_answers.js", "judge_choices.js", "judge.js", "review_answers.js", "review.js"),
 )
 """The scripts of the blind studies, which need `players.js`."""
 

@@ -113,10 +113,10 @@ def compute_preview_size(height: int, width: int) -> tuple[int, int]:
     factor = PREVIEW_SIDE / longest
     if factor >= 1:
         factor = min(MAX_UPSCALE, math.floor(factor))
-    return _round_to_even(height * factor), _round_to_even(width * factor)
+    return round_to_even(height * factor), round_to_even(width * factor)
 
 
-def _round_to_even(side: float) -> int:
+def round_to_even(side: float) -> int:
     """Return the nearest positive even number. H.264 with 4:2:0 chroma subsampling needs even sides."""
     return max(2, 2 * int(side / 2 + 0.5))
 

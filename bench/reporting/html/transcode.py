@@ -33,6 +33,7 @@ X264_OPTIONS = {
     "sc_threshold": "0",  # Otherwise, a flickering video would consist of keyframes.
     "bf": "0",  # Without B-frames, stepping one frame forward decodes one frame.
     "flags": "bitexact",
+    "colorspace": "smpte170m",  # BT.601. Without this tag, players assume BT.709 from 720p on, which shifts the colors.
 }
 
 PLAIN_EXTENSIONS = frozenset({".mkv", ".mov", ".mp4", ".webm"})

@@ -9,19 +9,35 @@ import math
 import zipfile
 from collections.abc import Mapping, Sequence
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
 from bench._system.console import log_message
+from bench._system.grouping import group_by
+from bench.analysis.records.sources import Sources
 from bench.analysis.results import Results
 from bench.errors import StoreError
+from bench.report_content.sections.report import Report
 from bench.reporting.folder import ReportFolder
-from bench.reporting.html.blind_studies import ReviewSample, build_review_form, list_shared_texts
+from bench.reporting.html.blind_studies import (
+    ReviewSample,
+    build_comparison_form,
+    build_review_form,
+    choose_rivals,
+    list_shared_texts,
+)
 from bench.reporting.html.page import render_study_page
-from bench.reporting.html.page_data import to_script_json
 from bench.reporting.html.previews import Preview, Previews, choose_strip_frames, write_in_parallel
-from bench.reporting.interchange.blind_videos import BlindFormat, choose_format, equalize, write_blind_video
+from bench.reporting.html.transcode import wrap_rgb_frames
+from bench.reporting.interchange.blind_videos import (
+    BlindFormat,
+    choose_format,
+    equalize,
+    read_preview,
+    write_blind_video,
+)
 from bench.reporting.progress_events import ReportProgress
 from bench.store.records import Record
 from bench.store.reviews import make_alias, name_converted_video
@@ -37,15 +53,17 @@ SWITCH_TOLERANCE_SECONDS = 1.0
 
 
 def write_blind_archives(
-    results: Results, sample: ReviewSample, previews: Previews, folder: ReportFolder, progress: ReportProgress
+    report: Report, sample: ReviewSample, previews: Previews, folder: ReportFolder, progress: ReportProgress
 ) -> None:
-    """Write `REVIEW_ARCHIVE`. Also write `COMPARISON_ARCHIVE` if some prompt and seed has two different videos.
+    """Write `REVIEW_ARCHIVE`. Also write `COMPARISON_ARCHIVE` if there is a pair of different videos to compare.
 
     Raises:
-        StoreError: A preview is corrupt.
+        StoreError: A video or a preview is corrupt.
     """
+    results = report.results
     records = [record for videos in sample.prompts for record in videos]
-    target = choose_format(records, previews.by_key)
+    has_originals = _has_originals(results.sources, records)
+    target = choose_format(records, previews.by_key, has_originals=has_originals)
     _warn_about_lengths(sample.prompts, target)
     distinct = {make_alias(record): record for record in records}
     files = {
@@ -55,28 +73,57 @@ def write_blind_archives(
     prompts = [_describe_videos(videos, results, target, files) for videos in sample.prompts]
     pages = {REVIEW_ARCHIVE: _render_review(prompts, target)}
     contents = {REVIEW_ARCHIVE: [name for file in files.values() for name in (file.file, file.strip)]}
-    if groups := _group_rivals(sample.prompts):
+    if groups := _group_rivals(sample.prompts, report):
         videos_by_key = {key: video for videos in prompts for key, video in videos.items()}
-        pages[COMPARISON_ARCHIVE] = _render_comparison(groups, videos_by_key)
+        pages[COMPARISON_ARCHIVE] = _render_comparison(groups, videos_by_key, report.questions)
         contents[COMPARISON_ARCHIVE] = sorted({files[make_alias(record)].file for group in groups for record in group})
+    elif report.questions:
+        log_message(
+            f"warning: there is no {COMPARISON_ARCHIVE}, because it would have no pair. It needs two models' videos of "
+            "the same prompt and seed. With --highlight, one of them must be that model's."
+        )
 
     # A page lists the content and the format of its videos, so the same page means the same archive.
-    if all(folder.keep_existing(name) and _read_page(folder.path / name) == page for name, page in pages.items()):
+    outdated = [
+        name for name in pages if not folder.keep_existing(name) or _read_page(folder.path / name) != pages[name]
+    ]
+    if not outdated:
         return
     with TemporaryDirectory() as temporary:
         scratch = Path(temporary)
         (scratch / "videos").mkdir()
         jobs = {}
-        for alias, record in distinct.items():
-            preview = folder.path / previews.by_key[record.key].file
-            file = files[alias]
-            jobs[alias] = partial(write_blind_video, record, preview, target, scratch / file.file, scratch / file.strip)
+        if REVIEW_ARCHIVE in outdated:
+            for alias, record in distinct.items():
+                preview = folder.path / previews.by_key[record.key].file
+                frames = (
+                    wrap_rgb_frames(results.sources.frames(record)) if has_originals else read_preview(preview, record)
+                )
+                file = files[alias]
+                jobs[alias] = partial(
+                    write_blind_video, record, frames, target, scratch / file.file, scratch / file.strip
+                )
+        else:  # A new question needs no new videos.
+            with zipfile.ZipFile(folder.path / REVIEW_ARCHIVE) as review:
+                review.extractall(scratch, contents[COMPARISON_ARCHIVE])
         if errors := write_in_parallel("videos of the blind studies", jobs, progress):
             raise StoreError(next(iter(errors.values())))
-        for name, page in pages.items():
-            (scratch / PAGE).write_bytes(page)
+        for name in outdated:
+            (scratch / PAGE).write_bytes(pages[name])
             with folder.replacing(name) as archive:
                 _write_archive(archive, scratch, [PAGE, *contents[name]])
+
+
+def _has_originals(sources: Sources, records: Sequence[Record]) -> bool:
+    """Return whether all videos are here as they were scored. Otherwise all use their previews, to look alike."""
+    places = (sources.places[record.key] for record in records)
+    if all(store.has_video_file(stored) for store, stored in places) and not any(sources.changed(records)):
+        return True
+    log_message(
+        "note: the blind studies show small previews, because some videos are missing or have changed. "
+        "For their full resolution, run `report` where the scored videos are."
+    )
+    return False
 
 
 def _describe_videos(
@@ -123,20 +170,25 @@ def _render_review(prompts: Sequence[Mapping[str, Mapping[str, Any]]], target: B
     return render_study_page("review", build_review_form(entries)).encode()
 
 
-def _group_rivals(prompts: Sequence[Sequence[Record]]) -> list[list[Record]]:
-    """Return the distinct videos of each prompt and seed, if there are at least two."""
-    groups: dict[tuple[str, int], dict[str, Record]] = {}
-    for records in prompts:
-        for record in records:
-            groups.setdefault((record.prompt_key, record.seed), {})[make_alias(record)] = record
-    return [list(group.values()) for group in groups.values() if len(group) > 1]
+def _group_rivals(prompts: Sequence[Sequence[Record]], report: Report) -> list[list[Record]]:
+    """Return the groups of `choose_rivals` that have at least two distinct videos. Identical videos appear once."""
+    by_seed = group_by(chain.from_iterable(prompts), lambda record: (record.prompt_key, record.seed))
+    groups = {}
+    for records in choose_rivals(by_seed.values(), report):
+        distinct = {make_alias(record): record for record in records}
+        if len(distinct) > 1:
+            groups[frozenset(distinct)] = list(distinct.values())
+    return list(groups.values())
 
 
-def _render_comparison(groups: Sequence[Sequence[Record]], videos: Mapping[str, Mapping[str, Any]]) -> bytes:
+def _render_comparison(
+    groups: Sequence[Sequence[Record]], videos: Mapping[str, Mapping[str, Any]], questions: Sequence[str]
+) -> bytes:
     entries = [[videos[record.key] for record in group] for group in groups]
     aliases = sorted(video["id"] for group in entries for video in group)
-    study = hashlib.sha256(" ".join(aliases).encode()).hexdigest()[:16]  # The browser stores the answers under it.
-    return render_study_page("judge", {"judge_data": to_script_json({"study": study, "groups": entries})}).encode()
+    # The browser stores the answers under this name.
+    study = hashlib.sha256(" ".join([*aliases, *questions]).encode()).hexdigest()[:16]
+    return render_study_page("judge", build_comparison_form({"study": study, "groups": entries}, questions)).encode()
 
 
 def _warn_about_lengths(prompts: Sequence[Sequence[Record]], target: BlindFormat) -> None:

@@ -1,7 +1,8 @@
 """Encode the videos of a blind study in one format, so that no property of a file reveals its model.
 
-Models differ in resolution and frame rate, and often by a few frames in length. Every preview is therefore scaled onto
-the same canvas, and its frames are repeated to reach the same frame rate. No frame is dropped or blended.
+Models differ in resolution and frame rate, and often by a few frames in length. Every video is therefore scaled onto
+the same canvas, and its frames are repeated to reach the same frame rate. No frame is dropped or blended. The canvas
+has the lowest of the resolutions, because a sharper picture would reveal a model too.
 
 Example:
     >>> choose_frame_rate([16, 16]), choose_frame_rate([16, 24]), choose_frame_rate([16, 25])
@@ -15,11 +16,18 @@ from pathlib import Path
 import av
 import numpy as np
 from av import VideoFrame
-from av.video.reformatter import VideoReformatter
+from av.video.reformatter import ColorRange, Colorspace, VideoReformatter
 
 from bench.errors import StoreError
 from bench.formats.common_format import nearly_equal
-from bench.reporting.html.previews import STRIP_HEIGHT, Preview, choose_strip_frames, collect_thumbnails, draw_strip
+from bench.reporting.html.previews import (
+    STRIP_HEIGHT,
+    Preview,
+    choose_strip_frames,
+    collect_thumbnails,
+    draw_strip,
+    round_to_even,
+)
 from bench.reporting.html.transcode import decode_plain_video, encode_preview
 from bench.store.records import Record
 from bench.store.reviews import find_source_frame
@@ -29,7 +37,9 @@ SCREEN_RATE = 60.0
 """Most screens show this many frames per second, so this rate adds no visible judder to any video."""
 
 QUALITY = 23
-"""The constant rate factor of x264. It is lower than that of the previews, to add few artifacts to theirs."""
+"""The constant rate factor of x264. It is lower than that of the previews, because people judge the picture."""
+
+MAX_SHORT_SIDE, MAX_LONG_SIDE = 720, 1280
 
 BLACK_LUMA = 16
 NEUTRAL_CHROMA = 128
@@ -52,18 +62,31 @@ class BlindFormat:
     num_frames: Mapping[str, int]
 
 
-def choose_format(records: Sequence[Record], previews: Mapping[str, Preview]) -> BlindFormat:
-    """Return a format that holds every frame of the previews of some videos."""
+def choose_format(records: Sequence[Record], previews: Mapping[str, Preview], *, has_originals: bool) -> BlindFormat:
+    """Return a format that holds every frame of some videos, or of their previews if the originals are missing."""
+    small = [(previews[record.key].height, previews[record.key].width) for record in records]
+    sizes = [(record.height, record.width) for record in records] if has_originals else small
+    height, width = choose_canvas(sizes, min_side=max(map(max, small)))
     rates = {record.fps for record in records}
     fps = choose_frame_rate(rates)
     lengths = {record.key: int(record.num_frames * (fps / record.fps)) for record in records}
     # At different frame rates, a cut to the common duration leaves differences of up to one original frame.
-    return BlindFormat(
-        height=max(previews[record.key].height for record in records),
-        width=max(previews[record.key].width for record in records),
-        fps=fps,
-        num_frames=equalize(lengths, tolerance=fps / min(rates)),
-    )
+    return BlindFormat(height, width, fps, num_frames=equalize(lengths, tolerance=fps / min(rates)))
+
+
+def choose_canvas(sizes: Sequence[tuple[int, int]], min_side: int) -> tuple[int, int]:
+    """Return the (height, width) that holds all videos, once their longer sides are scaled to the shortest of them.
+
+    The canvas is at most 720p. Its longer side is at least `min_side`, so that one tiny video does not blur all others.
+
+    Example:
+        >>> choose_canvas([(480, 832), (720, 1280)], 384), choose_canvas([(1920, 1080)], 384)
+        ((480, 832), (1280, 720))
+    """
+    height, width = (max(size[axis] / max(size) for size in sizes) for axis in (0, 1))
+    common_side = max(min_side, min(map(max, sizes)))
+    side = min(common_side, MAX_LONG_SIDE, MAX_SHORT_SIDE / min(height, width))
+    return round_to_even(side * height), round_to_even(side * width)
 
 
 def choose_frame_rate(rates: Collection[float]) -> float:
@@ -92,21 +115,31 @@ def equalize(frames: Mapping[str, int], tolerance: float) -> dict[str, int]:
     return {key: equalized[key] for key in frames}
 
 
-def write_blind_video(record: Record, preview: Path, target: BlindFormat, video: Path, strip: Path) -> None:
-    """Convert a preview to the format of its study, and write it with its filmstrip.
+def read_preview(preview: Path, record: Record) -> Iterator[VideoFrame]:
+    """Yield the frames of a video's preview.
 
     Raises:
         StoreError: The preview is corrupt.
     """
-    num_frames = target.num_frames[record.key]
-    thumbnails: dict[int, Frames] = {}
     try:
-        frames = _fit_to_canvas(decode_plain_video(preview, record.num_frames), target.height, target.width)
-        frames = _repeat_frames(frames, record.fps, target.fps, num_frames)
-        frames = collect_thumbnails(frames, choose_strip_frames(num_frames), thumbnails, STRIP_HEIGHT)
-        encode_preview(frames, video, (target.height, target.width), target.fps, quality=QUALITY)
+        yield from decode_plain_video(preview, record.num_frames)
     except av.FFmpegError as cause:
         raise StoreError(f"{preview}: cannot be read ({cause}). Delete it, and run `report` again.") from cause
+
+
+def write_blind_video(
+    record: Record, frames: Iterable[VideoFrame], target: BlindFormat, video: Path, strip: Path
+) -> None:
+    """Convert the frames of a video to the format of its study, and write them with their filmstrip."""
+    num_frames = target.num_frames[record.key]
+    thumbnails: dict[int, Frames] = {}
+    frames = _fit_to_canvas(frames, target.height, target.width)
+    frames = _repeat_frames(frames, record.fps, target.fps, num_frames)
+    frames = collect_thumbnails(frames, choose_strip_frames(num_frames), thumbnails, STRIP_HEIGHT)
+    try:
+        encode_preview(frames, video, (target.height, target.width), target.fps, quality=QUALITY)
+    except av.FFmpegError as cause:
+        raise StoreError(f"{video}: cannot be written ({cause}). Free some space there, or set TMPDIR.") from cause
     draw_strip(list(thumbnails.values()), strip)
 
 
@@ -120,8 +153,17 @@ def _fit_to_canvas(frames: Iterable[VideoFrame], height: int, width: int) -> Ite
         columns = max(1, round(frame.width * scale / 2))
         top = (height // 2 - rows) // 2
         left = (width // 2 - columns) // 2
-        pixels = converter.reformat(frame, 2 * columns, 2 * rows, "yuv420p", threads=1).to_ndarray().ravel()
-        luma, chroma = np.split(pixels, [4 * rows * columns])
+        scaled = converter.reformat(
+            frame,
+            2 * columns,
+            2 * rows,
+            "yuv420p",
+            dst_colorspace=Colorspace.ITU601,
+            dst_color_range=ColorRange.MPEG,
+            interpolation="BICUBIC",
+            threads=1,
+        )
+        luma, chroma = np.split(scaled.to_ndarray().ravel(), [4 * rows * columns])
 
         canvas_luma = np.full((height, width), BLACK_LUMA, np.uint8)
         canvas_luma[2 * top : 2 * (top + rows), 2 * left : 2 * (left + columns)] = luma.reshape(2 * rows, -1)

@@ -29,10 +29,19 @@ function playLink(link) {
   const item = link.closest("li");
   (item ?? videoDialog).append(playback);
   if (item) video.focus({ preventScroll: true });
-  else if (!videoDialog.open) videoDialog.showModal();
+  else if (!videoDialog.open) openVideoDialog();
 }
 
-videoDialog.addEventListener("close", () => videoDialog.querySelector(".playback")?.remove());
+// The dialog has its own entry in the history, so that Back closes it and leaves the page where it is.
+function openVideoDialog() {
+  history.pushState({ hasDialog: true }, "");
+  videoDialog.showModal();
+}
+addEventListener("popstate", () => videoDialog.close());
+videoDialog.addEventListener("close", () => {
+  videoDialog.querySelector(".playback")?.remove();
+  if (history.state?.hasDialog) history.back();
+});
 // For a lossless video, the browser would only open an empty player. Here, the reader gets its path.
 addEventListener("click", (event) => {
   const link = event.target.closest("a.play, a.moment, a[href$='.mkv']");

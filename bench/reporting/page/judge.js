@@ -2,14 +2,16 @@
 "use strict";
 if (document.getElementById("judge-data")) {
   const $ = (name) => document.getElementById(`judge-${name}`);
-  // Each group has the videos of one prompt and seed. In a blind archive, they have no key, and the run has no name.
-  const { study, run, groups } = JSON.parse($("data").textContent);
+  // Every two videos of a group are a pair. In a blind archive, they have no key, and the run has no name.
+  const { study, run, groups, questions: askedQuestions } = JSON.parse($("data").textContent);
+  const questions = askedQuestions.length ? askedQuestions : [undefined]; // The default question is not stored.
   const getName = (video) => video.key ?? video.id;
   // An answer that comes sooner after a pair appears was meant for the previous pair.
   const MIN_VIEWING_MS = 500;
   const answerButtons = [...document.querySelectorAll("#judge [data-answer]")];
+  const form = new JudgeChoices(askedQuestions.length ? [...$("questions").querySelectorAll(".question")] : [$("pair")]);
   const idsFromThisTab = new Set();
-  const player = new StudyPlayer({ study: "judge", loop: true, retry: () => goToPair(pair) });
+  const player = new StudyPlayer({ study: "judge", loop: true, retry: () => goToPair(pair, form.choices) });
   const container = document.getElementById("judge");
   let pair = null;
   let pairShownAt = 0;
@@ -28,9 +30,21 @@ if (document.getElementById("judge-data")) {
 
   const joinNames = (a, b) => [a, b].sort().join(" ");
   const identifyPair = (videos) => joinNames(...videos.map(getName));
-  const identifyAnswer = (answer) => joinNames(answer.a, answer.b);
+  const identifyAnsweredPair = (answer) => joinNames(answer.a, answer.b);
+  const identifyTask = (pairName, question = "") => `${pairName} ${identifyName(question)}`;
+  const identifyAnswer = (answer) => identifyTask(identifyAnsweredPair(answer), answer.question);
+  const listTasks = (pairName) => questions.map((question) => identifyTask(pairName, question));
+  // The browser may also have answers to the questions of an earlier report.
+  const isAsked = (answer) => listTasks(identifyAnsweredPair(answer)).includes(identifyAnswer(answer));
 
-  // Store the latest answer on each pair. An earlier export may have any other answer, so the next one takes it back.
+  // A draft has the choices on a pair that is not finished. It survives a reload, but is not exported.
+  const getDraftKey = () => `longvideo-bench draft of ${study} ${JSON.stringify(askedQuestions)}, by ${identifyName(judge.name)}`;
+  function saveDraft() {
+    const draft = pair && !form.isEmpty ? { a: getName(pair[0]), b: getName(pair[1]), choices: form.choices } : null;
+    writeStorage("localStorage", getDraftKey(), draft);
+  }
+
+  // Store the latest answer on each pair and question. An earlier export may have any other answer, so the next one takes it back.
   function saveAnswers(answers, name = judge.name, takenBack = loadTakenBack(name)) {
     const kept = [...new Map(answers.map((answer) => [identifyAnswer(answer), answer])).values()];
     const keptIds = new Set(kept.map(({ id }) => id));
@@ -62,7 +76,12 @@ if (document.getElementById("judge-data")) {
   const shufflePairs = () => shuffle(pairs).forEach(shuffle);
   function listOpenPairs() {
     const answered = new Set(loadAnswers().map(identifyAnswer));
-    return pairs.filter((videos) => !answered.has(identifyPair(videos)));
+    return pairs.filter((videos) => !listTasks(identifyPair(videos)).every((task) => answered.has(task)));
+  }
+  // Return the pair of an answer or a draft, on the same sides. It is undefined if `candidates` lacks it.
+  function findPair(answer, candidates) {
+    const videos = candidates.find((candidate) => identifyPair(candidate) === identifyAnsweredPair(answer));
+    return videos && getName(videos[0]) !== answer.a ? videos.reverse() : videos;
   }
 
   function showProgress() {
@@ -70,7 +89,8 @@ if (document.getElementById("judge-data")) {
     const numAnswered = pairs.length - listOpenPairs().length;
     $("count").textContent = `${numAnswered} of ${pairs.length} answered`;
     $("position").textContent = `Pair ${numAnswered + 1} of ${pairs.length}`;
-    $("undo").disabled = $("forget").disabled = !count;
+    $("undo").disabled = form.isEmpty && !loadAnswers().some(isAsked);
+    $("forget").disabled = !count;
     $("export").disabled = !count && !loadTakenBack().length;
   }
   function acceptAnswers(accepts) {
@@ -95,15 +115,19 @@ if (document.getElementById("judge-data")) {
     const isShorter = formatLength(video) !== formatLength(player.clock);
     return createElement("h3", {}, isShorter ? `${side}, ends at ${formatLength(video)}` : side);
   }
-  function showPair(videos = listOpenPairs()[0]) {
+  function showPair(videos = listOpenPairs()[0], choices = []) {
     pair = (judge.name && videos) || null;
+    form.reset(choices);
     player.clear();
     acceptAnswers(false);
     showProgress();
     $("stage").hidden = !pair;
     $("status").textContent = advise();
     $("warning").textContent = judge.name && describeStorageProblem();
-    if (!pair) return;
+    if (!pair) {
+      player.setFullScreen(false);
+      return;
+    }
     const [a, b] = pair;
     const elements = player.show({ "Video A": a, "Video B": b });
     $("a").replaceChildren(createLabel("A", a), elements[0]);
@@ -115,20 +139,40 @@ if (document.getElementById("judge-data")) {
   }
 
   // Show a pair, bring it into view, and let the keys control it.
-  function goToPair(videos) {
-    showPair(videos);
+  function goToPair(videos, choices) {
+    showPair(videos, choices);
     if (!judge.name) return;
     $("stage").focus({ preventScroll: true });
-    for (const part of pair ? ["controls", "pair"] : ["session"]) $(part).scrollIntoView({ block: "nearest" });
+    for (const part of pair ? ["controls", "questions", "pair", "prompt"] : ["session"]) $(part)?.scrollIntoView({ block: "nearest" });
   }
 
   function start() {
     adoptEarlierAnswers();
     shufflePairs();
-    goToPair();
+    const draft = readStorage("localStorage", getDraftKey());
+    const videos = draft && findPair(draft, listOpenPairs());
+    if (videos) goToPair(videos, draft.choices);
+    else goToPair();
   }
-  function submitAnswer(choice) {
-    if (!pair || !acceptsAnswer || player.hasFailed) return;
+  // Answer a question, by default the marked one. The last answer on a pair stores all of them.
+  function choose(choice, index) {
+    if (!pair || !acceptsAnswer || !player.isReady) return;
+    form.choose(choice, index);
+    if (form.isComplete) {
+      saveAnswers([...loadAnswers(), ...questions.map(createAnswer)]);
+      goToPair();
+    } else {
+      showProgress();
+      showCurrentQuestion();
+    }
+    saveDraft();
+  }
+  const showCurrentQuestion = () => form.groups[form.current].scrollIntoView({ block: "nearest" });
+  function moveQuestion(steps) {
+    form.select(form.current + steps);
+    showCurrentQuestion();
+  }
+  function createAnswer(question, index) {
     const randomBytes = [...crypto.getRandomValues(new Uint8Array(8))];
     const id = randomBytes.map((byte) => byte.toString(16).padStart(2, "0")).join("");
     const seconds = Math.round((performance.now() - pairShownAt) / 100) / 10;
@@ -136,28 +180,40 @@ if (document.getElementById("judge-data")) {
     const [a, b] = pair;
     const content = a.key ? { a_video: a.id, b_video: b.id } : {}; // A key may later belong to another video.
     const time = createTimestamp(loadAnswers());
-    saveAnswers([...loadAnswers(), { id, a: getName(a), b: getName(b), answer: choice, seconds, time, ...content }]);
-    goToPair();
+    return { id, a: getName(a), b: getName(b), question, answer: form.choices[index], seconds, time, ...content };
   }
-  // Undo this tab's last answer, or the last stored answer if this tab has none, and show its pair on the same sides.
+  // Clear the choices on an unfinished pair. Without any, take back the last pair.
   function undo() {
-    const stored = loadAnswers();
-    const last = stored.findLast((answer) => idsFromThisTab.has(answer.id)) ?? stored.at(-1);
-    saveAnswers(stored.filter((answer) => answer !== last));
-    const videos = pairs.find((candidate) => identifyPair(candidate) === identifyAnswer(last));
-    if (videos && getName(videos[0]) !== last.a) videos.reverse();
+    if (form.isEmpty) {
+      undoLastPair();
+      return;
+    }
+    goToPair(pair);
+    saveDraft();
+    judge.say("Cleared your choices on this pair.");
+  }
+  // Undo this tab's last pair, or the last stored pair if this tab has none, and show it on the same sides.
+  function undoLastPair() {
+    const asked = loadAnswers().filter(isAsked);
+    const last = asked.findLast((answer) => idsFromThisTab.has(answer.id)) ?? asked.at(-1);
+    const undone = asked.filter((answer) => identifyAnsweredPair(answer) === identifyAnsweredPair(last));
+    saveAnswers(loadAnswers().filter((answer) => !undone.some(({ id }) => id === answer.id)));
+    const videos = findPair(last, pairs);
     goToPair(videos);
-    const label = answerButtons.find(({ dataset }) => dataset.answer === last.answer).textContent;
-    judge.say(`Undid “${label}” on ${videos ? "this pair" : "a pair that this page no longer has"}.`);
+    const labels = undone.map(({ answer }) => answerButtons.find(({ dataset }) => dataset.answer === answer).textContent);
+    judge.say(`Undid “${labels.join("”, “")}” on ${videos ? "this pair" : "a pair that this page no longer has"}.`);
   }
   // Whoever deletes the answers may be clearing the page for another person, so it then asks for a name.
   function deleteAnswers() {
     const question =
       `Delete the ${countNoun(loadAnswers().length, "answer")} of ${judge.name}? ` +
-      `If they were already sent, the next answer file of ${judge.name} takes them back.\n\n` +
+      `If they were already sent, the next answer file of ${judge.name} takes them back. ` +
+      "Answers from another browser stay, so delete them there too.\n\n" +
       "To let another person judge, cancel and click “Change judge”.";
     if (!confirm(question)) return;
     saveAnswers([]);
+    form.reset();
+    saveDraft();
     judge.enter("");
   }
   function exportAnswers() {
@@ -165,18 +221,23 @@ if (document.getElementById("judge-data")) {
     const numOpen = listOpenPairs().length;
     judge.export("judgements", { format: "longvideo-bench judgements 1", ...content }, content.answers.length, [
       numOpen ? `${countNoun(numOpen, "pair")} without an answer will not count.` : "You have answered every pair.",
+      !form.isEmpty && "The file lacks the shown pair until you have answered all of its questions.",
       "If another person is next, click “Change judge”.",
     ]);
   }
 
   const actions = { undo, forget: deleteAnswers, export: exportAnswers };
   for (const [name, action] of Object.entries(actions)) $(name).addEventListener("click", action);
-  for (const button of answerButtons) button.addEventListener("click", () => submitAnswer(button.dataset.answer));
+  for (const button of answerButtons) {
+    const index = form.groups.findIndex((group) => group.contains(button));
+    button.addEventListener("click", () => choose(button.dataset.answer, index));
+  }
   guardButtons(container, $("stage"));
   addEventListener("keydown", (event) => {
-    if (!pair || ![$("a"), $("b")].some(isInView) || event.target.closest("input:not(#judge-scrub), select, dialog")) return;
-    const votes = { a: () => submitAnswer("a"), b: () => submitAnswer("b"), t: () => submitAnswer("tie") };
-    runShortcut(event, { ...player.listShortcuts(event), ...votes });
+    if (!pair || ![$("a"), $("b"), form.groups[form.current]].some(isInView) || event.target.closest("input:not(#judge-scrub), select, dialog")) return;
+    const votes = { a: () => choose("a"), b: () => choose("b"), t: () => choose("tie") };
+    const moves = questions.length > 1 && { arrowup: () => moveQuestion(-1), arrowdown: () => moveQuestion(1) };
+    runShortcut(event, { ...player.listShortcuts(event), ...votes, ...moves });
   });
   // Follow the other tabs. If one of them has answered the shown pair, go on to the next.
   addEventListener("storage", () => {

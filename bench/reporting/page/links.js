@@ -30,7 +30,16 @@ function findAnchor(link) {
   return anchors.filter(isShown).reduce((a, b) => (measureDistance(b) < measureDistance(a) ? b : a));
 }
 
+// If the page was loaded again since the reader left a place, open its parts and sort its tables as they were.
+function restoreView({ loadedAt, openParts, sorts }) {
+  if (loadedAt === performance.timeOrigin) return;
+  collapsibleParts.forEach((part, index) => (part.open = openParts[index]));
+  sorts.forEach(applySort);
+  history.replaceState({ ...history.state, loadedAt: performance.timeOrigin }, "");
+}
+
 function returnToLink({ linkIndex, anchorIndex, anchorTop, pageTop }) {
+  restoreView(history.state);
   scrollTo(0, pageTop); // This is the only step that counts if the anchor has been hidden since.
   const anchor = anchors[anchorIndex];
   if (anchor && isShown(anchor)) scrollBy(0, anchor.getBoundingClientRect().top - anchorTop);
@@ -44,15 +53,14 @@ addEventListener("click", (event) => {
   const openParts = collapsibleParts.map((part) => part.open);
   const anchor = findAnchor(link);
   const place = { anchorIndex: anchors.indexOf(anchor), anchorTop: anchor.getBoundingClientRect().top, pageTop: scrollY };
-  history.replaceState({ linkIndex, ...place, openParts, sorts: appliedSorts }, "");
+  history.replaceState({ linkIndex, ...place, openParts, sorts: appliedSorts, loadedAt: performance.timeOrigin }, "");
   if (link.hash && link.href === location.href) showTarget(); // No `hashchange` follows.
 });
-addEventListener("hashchange", () => (history.state ? returnToLink(history.state) : showTarget()));
+
+const hasPlace = () => history.state?.linkIndex !== undefined;
+addEventListener("hashchange", () => (hasPlace() ? returnToLink(history.state) : showTarget()));
 
 // Back from a file loads the page again.
-const isReturning = history.state && performance.getEntriesByType("navigation")[0].type === "back_forward";
-if (isReturning) {
-  collapsibleParts.forEach((part, index) => (part.open = history.state.openParts[index]));
-  history.state.sorts.forEach(applySort);
-}
+const isReturning = hasPlace() && performance.getEntriesByType("navigation")[0].type === "back_forward";
+if (isReturning) restoreView(history.state);
 addEventListener("load", () => (isReturning ? returnToLink(history.state) : showTarget()));

@@ -20,23 +20,29 @@ function downloadJson(fileName, content) {
   URL.revokeObjectURL(link.href);
 }
 
+// Return the height of the bars that stay at the top of the window and cover an element that is scrolled behind them.
+function measureBars(element) {
+  const bars = [document.querySelector("nav"), element?.closest("#compare")?.querySelector(".clock")];
+  return element?.closest(".full-screen") ? 0 : bars.reduce((sum, bar) => sum + (bar?.offsetHeight ?? 0), 0);
+}
+
 // Return whether the middle of an element is on the screen.
 function isInView(element) {
   const { top, height } = element.getBoundingClientRect();
   const middle = top + height / 2;
-  return middle > 0 && middle < innerHeight && !element.closest("details:not([open])");
+  return middle > measureBars(element) && middle < innerHeight && !element.closest("details:not([open])");
 }
 
 const MIN_VISIBLE_FRACTION = 0.25;
 
-// Call `onChange` with whether any of some elements can be seen below the navigation bar. Return the observer.
+// Call `onChange` with whether any of some elements can be seen below the bars. Return the observer.
 function watchVisibility(elements, onChange) {
   const fractions = new Map();
   function update(entries) {
     for (const { target, intersectionRatio } of entries) fractions.set(target, intersectionRatio);
     onChange(Math.max(...fractions.values()) >= MIN_VISIBLE_FRACTION);
   }
-  const barHeight = document.querySelector("nav")?.offsetHeight ?? 0;
+  const barHeight = measureBars(elements[0]);
   const observer = new IntersectionObserver(update, { rootMargin: `${-barHeight}px 0px 0px`, threshold: MIN_VISIBLE_FRACTION });
   for (const element of elements) observer.observe(element);
   return observer;
@@ -57,26 +63,26 @@ const isServed = location.protocol.startsWith("http");
 const blobUrls = new FinalizationRegistry((url) => URL.revokeObjectURL(url));
 
 // Give a player its file. A served file is downloaded first, because browsers cannot seek in it unless the server
-// supports range requests, which `python -m http.server` does not.
-async function loadVideo(element, address) {
+// supports range requests, which `python -m http.server` does not. `signal` can abort the download.
+async function loadVideo(element, address, signal) {
   const url = new URL(address, location.href);
   if (!isServed || url.origin !== location.origin) {
     element.src = address;
     return;
   }
-  if (await downloadVideo(element, url)) return;
+  if ((await downloadVideo(element, url, signal)) || signal?.aborted) return;
   // Some hosts forbid `fetch`. If the file is missing, the player reports the error. If it plays, but cannot seek, the
   // download may only have been interrupted.
   element.src = address;
   const canSeek = () => element.seekable.length && element.seekable.end(0) > 0;
-  element.addEventListener("loadeddata", () => canSeek() || downloadVideo(element, url), { once: true });
+  element.addEventListener("loadeddata", () => canSeek() || downloadVideo(element, url, signal), { once: true });
 }
 
 // Return whether the download has succeeded.
-async function downloadVideo(element, url) {
+async function downloadVideo(element, url, signal) {
   let file;
   try {
-    const response = await fetch(url);
+    const response = await fetch(url, { signal });
     if (!response.ok) return false;
     file = await response.blob();
   } catch {
@@ -100,7 +106,7 @@ function describeLoadFailure(retry) {
   return ["A video failed to load. Check your connection, and try again. ", createRetryButton(retry)];
 }
 
-function createVideoElement(video, label) {
+function createVideoElement(video, label, signal) {
   const element = createElement("video", {
     width: video.width,
     height: video.height,
@@ -110,7 +116,7 @@ function createVideoElement(video, label) {
     tabindex: "-1",
   });
   element.muted = true;
-  loadVideo(element, video.src);
+  loadVideo(element, video.src, signal);
   return element;
 }
 
@@ -133,13 +139,17 @@ class Clock {
     this.isSuspended = false; // Whether playback resumes when the videos come into view.
     this.lastTick = 0;
     this.loopRange = null;
+    addEventListener("resize", () => this.watchItems()); // The bars may have another height now.
+  }
+  watchItems() {
+    this.observer?.disconnect();
+    this.observer = watchVisibility(this.items.map((item) => item.element), (isVisible) => this.onVisibilityChange(isVisible));
   }
   // Replace the controlled videos. The clock uses their highest frame rate and their longest duration.
   show(items) {
     for (const item of this.items) if (!items.includes(item)) item.element.pause();
     this.items = items;
-    this.observer?.disconnect();
-    this.observer = watchVisibility(items.map((item) => item.element), (isVisible) => this.onVisibilityChange(isVisible));
+    this.watchItems();
     for (const { element } of items) element.onloadedmetadata = () => this.seekVideo(element);
     this.fps = Math.max(...items.map((item) => item.video.fps), 1);
     const length = Math.max(...items.map((item) => item.video.frames / item.video.fps), 0);

@@ -96,7 +96,10 @@ if (document.getElementById("review-data")) {
     $("done").hidden = Boolean(video);
     reviewer.say(draft ? "Your draft for this video is not saved yet." : "");
     showProgress();
-    if (!video) return;
+    if (!video) {
+      player.setFullScreen(false);
+      return;
+    }
     $("screen").replaceChildren(...player.show({ "The video to review": video }));
     $("frames").replaceChildren(...video.stripFrames.map((frame, number) => createThumbnail(video, frame, number)));
     $("frames").style.setProperty("--aspect", video.width / video.height);
@@ -107,28 +110,42 @@ if (document.getElementById("review-data")) {
     clock.seek(frame ?? 0);
     if (!kind) clock.play();
     $("stage").focus({ preventScroll: true });
-    scrollTo(0, 0);
+    for (const view of [window, player.container]) view.scrollTo(0, 0);
   }
 
+  function requirePicture() {
+    if (!player.isReady) player.showLoadState();
+    return player.isReady;
+  }
   function setMark(kind) {
-    if (player.hasFailed) return;
+    if (!requirePicture()) return;
     clock.pause(kind === "broken" ? 0 : clock.frame);
     mark = { kind, frame: kind === "none" ? null : clock.frame };
     onFormChange();
     if (kind === "other") $("comment").focus(); // Its button asks for a description.
   }
   function save() {
-    if (!mark.kind) return;
-    answers.save(videos[position], readForm());
-    showVideo(findFirstUnanswered());
+    if (!requirePicture()) return;
+    const form = readForm();
+    if (!form.kind) {
+      reviewer.say("Choose a kind of failure, or “No failure”, before you save.");
+    } else if (form.kind === "other" && !form.comment) {
+      reviewer.say("Describe the failure in the comment, and save again.");
+      $("comment").focus();
+    } else {
+      answers.save(videos[position], form);
+      showVideo(findFirstUnanswered());
+    }
   }
-  // Discard a mark that is not saved. Without one, revert the latest save.
+  // Discard a mark that is not saved, or else the new comment of a saved answer. Without either, revert the latest save.
   function undo() {
     const video = videos[position];
     if (mark.kind && findDraft(video)) {
       const form = readForm();
-      answers.setDraft(video, null);
-      showUndone(video, form, "Discarded the unsaved");
+      const saved = readSavedForm(video);
+      const hasNewMark = form.kind !== saved.kind || form.frame !== saved.frame;
+      keepDraft(video, hasNewMark ? { kind: saved.kind, frame: saved.frame, comment: form.comment } : saved);
+      showUndone(video, hasNewMark ? { ...form, comment: "" } : form, "Discarded the unsaved");
     } else {
       const step = answers.undo();
       if (step) showUndone(step.video, step.undone, "Undid");
@@ -173,6 +190,7 @@ if (document.getElementById("review-data")) {
       return;
     }
     player.clear();
+    player.setFullScreen(false);
     $("stage").hidden = $("done").hidden = true;
     $("progress").textContent = "";
   }
@@ -182,21 +200,27 @@ if (document.getElementById("review-data")) {
   for (const button of findAll("[data-kind]")) button.addEventListener("click", () => setMark(button.dataset.kind));
   for (const button of findAll("[data-move]")) button.addEventListener("click", () => move(Number(button.dataset.move)));
   $("comment").addEventListener("input", onFormChange);
-  guardButtons(document.getElementById("review"), $("stage"));
+  guardButtons(player.container, $("stage"));
+
+  // While the video stays, a click on a control leaves the focus in the comment. Further letters would run as shortcuts.
+  let commentedPosition = null;
+  function noteFocus({ target }) {
+    const isControl = target.closest("#review-player, #review-answer, button");
+    commentedPosition = isControl && document.activeElement === $("comment") ? position : null;
+  }
+  const restoreFocus = () => commentedPosition === position && $("comment").focus({ preventScroll: true });
+  for (const type of ["pointerdown", "keydown"]) player.container.addEventListener(type, noteFocus, { capture: true });
+  for (const type of ["pointerup", "click"]) player.container.addEventListener(type, restoreFocus); // A disabled button gets no click.
 
   function listShortcuts(event) {
     const general = { u: undo, e: exportAnswers, pageup: () => move(-1), pagedown: () => move(1) };
     if (!videos[position]) return general;
-    if (event.target === $("comment")) return { enter: leaveAndSave, escape: leaveComment };
+    if (event.target === $("comment")) return { enter: save, escape: leaveComment };
     const shortcuts = { ...general, ...player.listShortcuts(event), c: () => $("comment").focus(), enter: save };
     for (const { dataset } of findAll("[data-kind]")) shortcuts[dataset.shortcut] = () => setMark(dataset.kind);
     return shortcuts;
   }
   const leaveComment = () => $("stage").focus({ preventScroll: true });
-  function leaveAndSave() {
-    leaveComment();
-    save();
-  }
   addEventListener("keydown", (event) => {
     if (isOpen() && reviewer.name) runShortcut(event, listShortcuts(event));
   });

@@ -11,6 +11,7 @@ import av
 import numpy as np
 import pytest
 
+from bench.errors import ConfigError
 from bench.human_eval.judgements import JUDGEMENT_FORMAT
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
@@ -120,13 +121,14 @@ def test_judge_reads_the_answers_and_keeps_the_options_of_the_report(store, caps
     ]
     Path("judged.json").write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": answers}))
 
-    options = json.loads((page.parent / FILE_LIST).read_text()) | {"sha256": None}
+    options = json.loads((page.parent / FILE_LIST).read_text()) | {"sha256": None, "files": None}
     assert call("judge", "review.json", "judged.json", "--run", "secret", *(["--report", out] if out else [])) == 0
     output = capsys.readouterr().out
     assert "Ours: +" in output
     assert "2 prompts, 1 reviewer" in output
-    assert json.loads((page.parent / FILE_LIST).read_text()) | {"sha256": None} == options
+    assert json.loads((page.parent / FILE_LIST).read_text()) | {"sha256": None, "files": None} == options
     assert "Our study" in page.read_text()
+    assert "Ours & 100.0" in (page.parent / "user-study.tex").read_text()
     assert re.search(r"Ours .* 4\.0 s & 2/2", (page.parent / "paper-table.tex").read_text())
     assert re.search(r"Walrus .*6\.0 s} & 2/2", (page.parent / "paper-table.tex").read_text())
 
@@ -152,3 +154,54 @@ def test_a_report_folder_cannot_make_judge_load_or_write_other_files():
 def test_options_may_be_numpy_scalars_or_none():
     ReportFolder(Path()).remove_stale_files(encode_options(replace(OPTIONS, seconds=np.int64(8), highlight=None)))
     assert read_saved_options(Path()) == replace(OPTIONS, seconds=8.0)
+
+
+@pytest.mark.slow
+def test_with_a_question_the_comparison_has_only_the_pairs_of_the_highlighted_model(store, monkeypatch):
+    options = ReportOptions(review_prompts=2, highlight="zebra", seconds=4.0)
+    folder = write_report(store, options=options).parent
+    assert [len(group) for group in read_archive(folder / COMPARISON_ARCHIVE)[1]["groups"]] == [3, 3]
+
+    monkeypatch.delattr(
+        "bench.reporting.interchange.blind_videos.encode_preview"
+    )  # A new question needs no new videos.
+    write_report(store, options=replace(options, questions=("Motion </script>", " motion  </script>")))
+    files, data = read_archive(folder / COMPARISON_ARCHIVE)
+    assert data["questions"] == ["Motion </script>"]
+    assert [sorted(is_zebra(files[video["src"]]) for video in pair) for pair in data["groups"]] == [[False, True]] * 4
+    assert b"zebra" not in files["index.html"].lower()
+
+
+@pytest.mark.parametrize("questions", [(" ",), tuple("abcdef")])
+def test_an_empty_or_a_sixth_question_is_refused(store, questions):
+    with pytest.raises(ConfigError, match="--question"):
+        write_report(store, options=ReportOptions(questions=questions))
+
+
+@pytest.mark.slow
+def test_the_archives_show_details_that_a_preview_loses_unless_a_video_is_missing(blank_figures, capsys):
+    sizes = {"walrus": (432, 768), "zebra": (864, 1536)}
+    info, records = stability_run({name: [stability_scores(num_frames=4, fps=2.0)] for name in sizes})
+    store = Store("run")
+    store.open(replace(info, settings={}))
+    for record in records:
+        height, width = sizes[record.method]
+        stripes = np.repeat(np.arange(768) % 2 * 255, width // 768).astype(np.uint8)
+        path = store.video_path(record)
+        with VideoWriter(path, 2.0) as video:
+            video.write(np.broadcast_to(stripes[:, None], (4, height, width, 3)).copy())
+        file_fields = {"video_sha256": file_digest(path), "video_bytes": path.stat().st_size}
+        store.save(replace(record, fps=2.0, num_frames=4, height=height, width=width, seams=(), **file_fields))
+
+    def read_first_frames():
+        assert call("report", "run", "--review-prompts", "1") == 0
+        files, data = read_archive(Path("run/report", COMPARISON_ARCHIVE))
+        for video in data["groups"][0]:
+            with av.open(io.BytesIO(files[video["src"]])) as container:
+                yield next(container.decode(video=0)).to_ndarray(format="gray")
+
+    assert [(frame.shape, frame.std() > 60) for frame in read_first_frames()] == [((432, 768), True)] * 2
+    assert len(re.findall(r"\.zip \(\d+\.\d MB\)", capsys.readouterr().err)) == 2
+    path.unlink()
+    assert [frame.shape for frame in read_first_frames()] == [(216, 384)] * 2
+    assert "small previews" in capsys.readouterr().err

@@ -1,6 +1,7 @@
 """The command `judge` with several files."""
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -135,3 +136,39 @@ def test_a_report_is_written_again_only_if_nothing_but_the_answers_changes(store
     Path("answers.csv").write_text("a,b,answer\noak-fox-24,elm-fox-24,b\n")
     assert ("Open index.html" in run_command("judge answers.csv --run out").text) == (not change)
     assert len(load_saved_judgements(gather([store]))[0]) == 1
+
+
+@pytest.mark.parametrize("name", ["nan", "NA", "null"])
+def test_a_name_that_tables_use_for_missing_values_is_a_name_on_the_page(store, name):
+    for number, time in enumerate((EARLY, LATE), start=1):
+        save_judgements(Path(write_export(name, [number], [], **time)), gather([store]), store.path)
+    assert list_counted_ids(store) == [2]
+
+
+def test_judge_says_that_older_answers_return_and_its_advice_drops_them(store, capsys):
+    assert call("judge", write_export("Ann", [1], [9], **EARLY), "--run", "out") == 0
+    assert call("judge", write_export("Ann", [2], [], **LATE), "--run", "out") == 0
+    assert call("judge", write_export("Bob", [], [3]), "--run", "out") == 0
+    assert "warning: judgements.json: takes back" not in capsys.readouterr().err
+    assert call("judge", write_export("Ann", [], [2]), "--run", "out") == 0
+    (stored,) = re.findall(r"older answer counts again.*--remove`: (\S+)", capsys.readouterr().err)
+    assert list_counted_ids(store) == [1]
+    assert call("judge", "--remove", stored, "--run", "out") == 0
+    assert list_counted_ids(store) == []
+
+
+@pytest.mark.parametrize(
+    ("change", "is_written"), [("has_columns", True), ("has_prompt_list", False), ("edit", False), ("model", False)]
+)
+def test_a_report_that_stays_still_gets_the_table_of_its_study(store, run_command, change, is_written):
+    with ReportFolder(Path("out/report")) as folder:
+        shown = build_report(store, methods="oak" if change == "model" else "")
+        folder.write_text("table1.csv", format_csv(tabulate_results(shown)))
+        folder.write_text("user-study.tex", "earlier")
+        folder.remove_stale_files({change: True})
+    if change == "edit":
+        Path("out/report/user-study.tex").write_text("edited")
+    Path("answers.csv").write_text("a,b,answer\noak-fox-24,elm-fox-24,b\n")
+    assert ("Wrote the table" in run_command("judge answers.csv --run out").text) == is_written
+    assert ("Elm & 100.0" in Path("out/report/user-study.tex").read_text()) == is_written
+    assert Path("out/report/table1.csv").is_file()
