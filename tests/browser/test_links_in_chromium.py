@@ -186,10 +186,10 @@ def test_back_closes_a_preview_and_leaves_the_page_in_place(browser, study):
     click(page, "nav [href='#details']", "#videos summary")
     for close in (page.back, lambda: click(page, "#video-dialog button")):
         click(page, "#videos .play")
-        place = page.execute_script("return [scrollY, location.hash]")
+        top = page.execute_script("return scrollY")
         close()
         wait_for_script(page, "return !document.querySelector('#video-dialog video') && !history.state?.hasDialog")
-        assert page.execute_script("return [scrollY, location.hash]") == place
+        wait_for_script(page, f"return scrollY === {top} && location.hash === '#details'")
     page.back()
     wait_for_script(page, "return !location.hash")
 

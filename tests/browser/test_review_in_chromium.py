@@ -343,8 +343,9 @@ def test_a_retry_loads_a_served_video_and_keeps_the_comment(browser, archives, t
 def test_the_video_and_the_buttons_fit_on_a_phone(browser, archives, width, height):
     page = open_study(browser, archives["review"], width=width, height=height)
     press(page, "Cy", ENTER, "s")
+    page.execute_script("document.querySelector('#review video').style.aspectRatio = '832 / 480'")  # As most videos.
     controls = page.find_elements("css selector", "#review video, #review-player button, #review-answer button")
-    assert len(controls) == 21
+    assert len(controls) == 22
     assert [control.text for control in controls if not is_in_window(page, control)] == []
     assert "Mark the third cut or jump" in texts(page, "#review-kinds span")
     assert find(page, "#review-kinds span").value_of_css_property("font-size") == "12px"

@@ -36,8 +36,13 @@ function playLink(link) {
 function openVideoDialog() {
   history.pushState({ hasDialog: true }, "");
   videoDialog.showModal();
+  const top = scrollY;
+  function returnToPage() {
+    videoDialog.close();
+    requestAnimationFrame(() => scrollTo(0, top)); // The browser would jump to the section in the URL.
+  }
+  addEventListener("popstate", returnToPage, { once: true });
 }
-addEventListener("popstate", () => videoDialog.close());
 videoDialog.addEventListener("close", () => {
   videoDialog.querySelector(".playback")?.remove();
   if (history.state?.hasDialog) history.back();
