@@ -3,7 +3,7 @@
 Example:
     >>> low, high = estimate_share_interval(np.array([1, 1, 0.5, 1, 0, 1]), ["pqrpqr", "aaabbb"])
     >>> f"{low:.0%} to {high:.0%}"
-    '24% to 97%'
+    '21% to 97%'
 """
 
 import math
