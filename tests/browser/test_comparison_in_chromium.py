@@ -535,4 +535,4 @@ def test_the_table_counts_the_answers_of_three_simulated_judges(browser, results
 def test_the_table_counts_the_answers_of_three_simulated_judges_on_real_videos(browser, tmp_path):
     manifest = shared_data("real", "resampling.csv")
     assert call("score", str(manifest), "--metrics", "scuts", "--out", str(tmp_path / "run")) == 0
-    check_simulated_study(browser, Store(tmp_path / "run"), "resampling-forcing", num_answers=3 * 28 * 3)
+    check_simulated_study(browser, Store(tmp_path / "run"), "resampling_forcing", num_answers=3 * 28 * 3)
