@@ -164,7 +164,7 @@ def test_with_a_question_the_comparison_has_only_the_pairs_of_the_highlighted_mo
 
     monkeypatch.delattr(
         "bench.reporting.interchange.blind_videos.encode_preview"
-    )  # A new question needs no new videos.
+    )  # A new question needs no encoding.
     write_report(store, options=replace(options, questions=("Motion </script>", " motion  </script>")))
     files, data = read_archive(folder / COMPARISON_ARCHIVE)
     assert data["questions"] == ["Motion </script>"]
