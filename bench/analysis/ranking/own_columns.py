@@ -11,10 +11,11 @@ from bench.analysis.ranking.typed_numbers import is_missing
 from bench.analysis.records.selection import find_shown_model
 from bench.errors import ConfigError
 from bench.inputs.tables.columns import TableSchema
+from bench.inputs.tables.file_formats import UNCOMPUTED_FORMULA, UNSUPPORTED_FORMAT
 from bench.inputs.tables.reader import Row, read_table
 from metrics.names import Titles
 
-SCHEMA = TableSchema("--columns", columns=("method",), required=("method",))
+SCHEMA = TableSchema("--columns", columns=("method",), required=("method",), is_printed=True)
 
 DIRECTIONS: Mapping[str, Literal["lower", "higher"]] = {"↓": "lower", "↑": "higher"}
 
@@ -75,13 +76,25 @@ def read_own_columns(path: Path, shown: Titles, known: Titles) -> OwnColumns:
             elif header != model_header:
                 column = texts.setdefault(to_one_line(header).strip(), {})
                 if value is not None and (text := to_one_line(str(value)).strip()):
-                    column[method] = text
+                    column[method] = _require_printable(text, f"{row.where}: {header!r}")
     if not any(texts.values()) and not any(citations.values()):
         raise ConfigError(
             f"--columns {escape_text(str(path))}: has no values. Write a header such as `model,Params,FPS ↑`, and a "
             "row for each model"
         )
     return OwnColumns(tuple(_build_column(header, own) for header, own in texts.items() if own), citations)
+
+
+def _require_printable(text: str, cell: str) -> str:
+    """Return a cell's text, unless it only stands for a value that the table cannot print."""
+    if text.startswith(UNSUPPORTED_FORMAT):
+        raise ConfigError(
+            f"{cell} has the unsupported number format {text.removeprefix(UNSUPPORTED_FORMAT)!r}. Format the cell as a "
+            "number or a percentage, or save the sheet as CSV UTF-8"
+        )
+    if text == UNCOMPUTED_FORMULA:
+        raise ConfigError(f"{cell} is a formula without a result. Type its value, or save the file in Excel")
+    return text
 
 
 def _parse_keys(value: object, where: str) -> tuple[str, ...]:

@@ -40,7 +40,6 @@ class UnreadableNumberError(ValueError):
 class _TypedNumber(NamedTuple):
     text: str
     digits: str
-    has_decimal_comma: bool
     multiplier: int
     unit: str
     value: float
@@ -51,15 +50,18 @@ def is_missing(text: str) -> bool:
     return _MISSING.fullmatch(text) is not None
 
 
-def read_numbers(texts: Iterable[str]) -> dict[str, float]:
+def read_numbers(texts: Iterable[str], file_cells: Iterable[str] = ()) -> dict[str, float]:
     """Return the number in each cell of a column that is not missing, by its text.
+
+    A file has one decimal separator, so a decimal comma in any of `file_cells` also counts for this column.
 
     Raises:
         UnreadableNumberError: A cell is no number, or the other cells give it a second reading.
     """
     numbers = [_parse(text) for text in texts if not is_missing(text)]
     for number in numbers:
-        _refuse_second_reading(number, numbers)
+        _refuse_other_unit(number, numbers)
+    _refuse_second_reading(numbers, [*(number.text for number in numbers), *file_cells])
     return {number.text: number.value for number in numbers}
 
 
@@ -75,7 +77,7 @@ def _parse(text: str) -> _TypedNumber:
     unit = (match["currency"] or "") + (_normalize_unit(match["suffix"]) if multiplier == 1 else "")
     if "€" in unit and "." in digits and _ONE_SEPARATOR.fullmatch(digits):
         raise UnreadableNumberError(f"the point in “{text}” may mark the thousands or the decimals")
-    return _TypedNumber(text, digits, has_decimal_comma, multiplier, unit, value)
+    return _TypedNumber(text, digits, multiplier, unit, value)
 
 
 def _normalize_unit(unit: str) -> str:
@@ -83,10 +85,19 @@ def _normalize_unit(unit: str) -> str:
     return (word[1] or word[2]).lower() if word else unit
 
 
-def _refuse_second_reading(number: _TypedNumber, column: Sequence[_TypedNumber]) -> None:
+def _refuse_other_unit(number: _TypedNumber, column: Sequence[_TypedNumber]) -> None:
     for other in column:
         lacks_multiplier = number.multiplier == 1 < other.multiplier and 0 < abs(number.value) < other.multiplier / 1000
         if number.unit != other.unit or lacks_multiplier:  # Beside 1.3B, 14 may mean 14B.
             raise UnreadableNumberError(f"“{number.text}” and “{other.text}” may have different units")
-        if other.has_decimal_comma and _ONE_SEPARATOR.fullmatch(number.digits):
-            raise UnreadableNumberError(f"“{number.text}” has two readings beside the decimal comma of “{other.text}”")
+
+
+def _refuse_second_reading(column: Sequence[_TypedNumber], file_cells: Iterable[str]) -> None:
+    """Refuse `1,250` and `1.250` in a file with a decimal comma, unless both readings give the column one order."""
+    ambiguous = [number for number in column if _ONE_SEPARATOR.fullmatch(number.digits)]
+    separators = {"," in number.digits for number in ambiguous}
+    if not ambiguous or (len(ambiguous) == len(column) and len(separators) == 1):
+        return
+    for cell in file_cells:
+        if (match := _NUMBER.fullmatch(cell)) and match["decimal_comma"]:
+            raise UnreadableNumberError(f"“{ambiguous[0].text}” has two readings beside the decimal comma of “{cell}”")

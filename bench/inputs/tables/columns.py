@@ -59,12 +59,14 @@ class TableSchema:
         columns: the canonical names of the columns to read.
         required: the table must have at least one of these columns.
         bars_join_prompts: whether the texts between bars in a plain line are the prompts of one video.
+        is_printed: whether the values are only printed, so that a workbook's numbers keep their formats.
     """
 
     kind: str
     columns: tuple[str, ...]
     required: tuple[str, ...]
     bars_join_prompts: bool = False
+    is_printed: bool = False
 
     @property
     def is_prompt_list(self) -> bool:

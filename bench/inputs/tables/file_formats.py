@@ -22,13 +22,14 @@ import zipfile
 import zlib
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from datetime import datetime, time
+from datetime import date, datetime, time, timedelta
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
 from bench.errors import ConfigError
+from bench.inputs.tables.number_formats import format_number
 
 MAX_FILE_BYTES = 512 * 2**20
 """Maximum size of a file, and of its decompressed content."""
@@ -45,6 +46,12 @@ PADDING_CHARS = " \t\r\n\0\xa0\u200b\u200e\u200f\u2060\ufeff"
 
 UNCOMPUTED_FORMULA = "#FORMULA!"
 """Placeholder for a formula without a cached result. Workbooks written by scripts contain such formulas."""
+
+UNSUPPORTED_FORMAT = "#FORMAT!"
+"""Placeholder for a value that cannot be printed as its sheet shows it. The cell's number format follows."""
+
+DATE_FORMATS = ("mm-dd-yy", "yyyy-mm-dd")
+"""The number formats for which a date in ISO 8601 will do. The first stands for the locale's short date."""
 
 NO_SEPARATOR = "\x1f"
 """A separator that never occurs, so that the prompts in a single-column table keep their commas."""
@@ -358,11 +365,11 @@ def parse_parquet(content: bytes, name: str) -> Any:
 # -- Excel workbooks ---------------------------------------------------------------------------------------------------
 
 
-def parse_workbook(content: bytes, name: str) -> dict[str, NumberedRows]:
+def parse_workbook(content: bytes, name: str, *, as_shown: bool = False) -> dict[str, NumberedRows]:
     """Return the rows of each visible sheet, by sheet name.
 
     Vertically merged cells repeat their value. A formula gives its cached result, or `UNCOMPUTED_FORMULA` if it has
-    none. A short label that links to a video gives the link's target.
+    none. A short label that links to a video gives the link's target. With `as_shown`, numbers keep their formats.
 
     Raises:
         ConfigError: the workbook is invalid, too large or has hidden rows, or `openpyxl` is not installed.
@@ -385,10 +392,10 @@ def parse_workbook(content: bytes, name: str) -> dict[str, NumberedRows]:
         formulas = load_workbook(io.BytesIO(content), data_only=False)
         results = load_workbook(io.BytesIO(content), data_only=True)
     visible = [sheet for sheet in formulas.worksheets if sheet.sheet_state == "visible"]
-    return {sheet.title: _read_sheet(sheet, results[sheet.title], name) for sheet in visible}
+    return {sheet.title: _read_sheet(sheet, results[sheet.title], name, as_shown=as_shown) for sheet in visible}
 
 
-def _read_sheet(sheet: Any, results: Any, name: str) -> NumberedRows:
+def _read_sheet(sheet: Any, results: Any, name: str, *, as_shown: bool) -> NumberedRows:
     """Return the nonempty rows of a sheet. `results` is the same sheet with formulas replaced by their results."""
     # `openpyxl` has no public way to visit only the cells with a value. Its rows extend to the last formatted cell,
     # which may be in the far corner of the sheet.
@@ -399,13 +406,27 @@ def _read_sheet(sheet: Any, results: Any, name: str) -> NumberedRows:
                 f"{name}, sheet {sheet.title!r}: row {row} is hidden. Unhide the rows that should be read, and delete "
                 "the others"
             )
-    texts = {position: _format_cell(cell, results.cell(*position).value) for position, cell in filled.items()}
+    format_cell = _show_cell if as_shown else _format_cell
+    texts = {position: format_cell(cell, results.cell(*position).value) for position, cell in filled.items()}
     row_numbers = {row for row, _ in texts}
     width = max((column for _, column in texts), default=0)
     for merged in sheet.merged_cells.ranges:
         value = texts.get((merged.min_row, merged.min_col), "")
         texts |= {(row, merged.min_col): value for row in row_numbers if merged.min_row < row <= merged.max_row}
     return [(row, [texts.get((row, column), "") for column in range(1, width + 1)]) for row in sorted(row_numbers)]
+
+
+def _show_cell(cell: Any, result: object) -> str:
+    """Like `_format_cell`, but apply the cell's number format, or else return `UNSUPPORTED_FORMAT` with that format."""
+    code = cell.number_format
+    if isinstance(result, bool):
+        return str(result).upper()
+    if isinstance(result, int | float) and (text := format_number(result, code)) is not None:
+        return text
+    is_plain_date = isinstance(result, date) and code.replace("\\", "").removesuffix(";@") in DATE_FORMATS
+    if isinstance(result, int | float | date | time | timedelta) and not is_plain_date:
+        return f"{UNSUPPORTED_FORMAT}{code}"
+    return _format_cell(cell, result)
 
 
 def _format_cell(cell: Any, result: object) -> str:

@@ -150,7 +150,8 @@ class _TableReader:
     def read(self, content: bytes, extension: str) -> Table:
         """Detect the format from the extension and the content, and parse the file."""
         if extension in WORKBOOK_EXTENSIONS:
-            return Table(self._read_sheets(file_formats.parse_workbook(content, self.name)))
+            sheets = file_formats.parse_workbook(content, self.name, as_shown=self.schema.is_printed)
+            return Table(self._read_sheets(sheets))
         if extension == ".parquet":
             return self._read_values([(1, file_formats.parse_parquet(content, self.name))])
         text = file_formats.decode_text(content, self.name)

@@ -37,7 +37,8 @@ def add_own_columns(table: Table, report: Report) -> Table:
     if not own:
         return table
     keys, ranked = [*map(identify_row, table.rows)], _list_ranked(report)
-    by_column, notes = zip(*(_format_cells(column, keys, ranked) for column in own), strict=True)
+    file_cells = [text for column in report.own_columns for text in column.texts.values()]
+    by_column, notes = zip(*(_format_cells(column, keys, ranked, file_cells) for column in own), strict=True)
 
     def extend(row: Row) -> Row:
         return replace(row, cells=[row.cells[0], *(cells[identify_row(row)] for cells in by_column), *row.cells[1:]])
@@ -67,13 +68,13 @@ def _list_ranked(report: Report) -> set[str]:
 
 
 def _format_cells(
-    column: OwnColumn, keys: Sequence[str], ranked: Collection[str]
+    column: OwnColumn, keys: Sequence[str], ranked: Collection[str], file_cells: Sequence[str]
 ) -> tuple[dict[str, Cell], list[Note]]:
     """Return the cell of each row, and a note if a competing row's cell prevents the marks."""
     texts = {key: column.texts.get(key, "") for key in keys}
     competitors = [key for key in texts if key in ranked and column.better != "neither"]
-    _, sort_values = _try_reading(texts.values())
-    problem, numbers = _try_reading(texts[key] for key in competitors)
+    _, sort_values = _try_reading(texts.values(), file_cells)
+    problem, numbers = _try_reading([texts[key] for key in competitors], file_cells)
     competing = [(key, numbers[texts[key]]) for key in competitors if texts[key] in numbers]
     order = sorted(competing, key=lambda item: item[1], reverse=column.better == "higher")
     best = [key for key, number in order if number == order[0][1]]
@@ -85,10 +86,10 @@ def _format_cells(
     return cells, make_warnings(problem and without_backticks(f"{column.title} has no marks, because {problem}."))
 
 
-def _try_reading(texts: Iterable[str]) -> tuple[str, dict[str, float]]:
+def _try_reading(texts: Iterable[str], file_cells: Sequence[str]) -> tuple[str, dict[str, float]]:
     """Return why some cells cannot be ordered, or else "" and their numbers."""
     try:
-        return "", read_numbers(texts)
+        return "", read_numbers(texts, file_cells)
     except UnreadableNumberError as error:
         return str(error), {}
 

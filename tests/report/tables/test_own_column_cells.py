@@ -70,6 +70,46 @@ def test_an_invalid_file_is_refused(contest, text, problem):
         load_own_columns(contest, write_columns(text))
 
 
+def write_workbook(value, code):
+    book = pytest.importorskip("openpyxl").Workbook()
+    book.active.append(["model", "Fact"])
+    book.active.append(["alpha", value])
+    book.active["B2"].number_format = code
+    book.save("facts.xlsx")
+    return Path("facts.xlsx")
+
+
+@pytest.mark.parametrize(
+    ("value", "code", "shown"),
+    [
+        (0.853, "0.0%", "85.3%"),
+        (81 / 3.51, "General", "23.07692308"),
+        (2.675, "0.00", "2.68"),
+        (12500, "#,##0", "12,500"),
+        (1.3e9, '0.0,,,"B"', "1.3B"),
+        (1.4e10, "0.00E+00", "1.40E+10"),
+        (-0.25, "+0.0;[Red]-0.0", "-0.3"),
+        (1234.5, '_("$"* #,##0.00_);_("$"* \\(#,##0.00\\);_("$"* "-"??_);_(@_)', "$1,234.50"),
+        ("n/a", "0.0%", "n/a"),
+    ],
+)
+def test_a_workbooks_number_is_printed_as_the_sheet_shows_it(contest, value, code, shown):
+    assert load_own_columns(contest, write_workbook(value, code)).own_columns[0].texts == {"alpha": shown}
+
+
+@pytest.mark.parametrize(("value", "code"), [(0.5, "# ?/?"), (0.01, "mm:ss"), (-2, "0;[Red]0"), ("=1+1", "0.0")])
+def test_a_workbooks_cell_that_cannot_be_printed_is_refused(contest, value, code):
+    with pytest.raises(ConfigError, match="row 2: 'Fact' "):
+        load_own_columns(contest, write_workbook(value, code))
+
+
+def test_a_decimal_comma_in_one_column_counts_for_the_others(contest):
+    columns = write_columns("model;Rate ↑;Time ↑;Cost ↑\nalpha;0,85;1,250;1,250\nbeta;0,9;2;2,500\n")
+    table = build_paper_table(load_own_columns(contest, columns))
+    best = {title: [key for key in ("alpha", "beta") if table.get_cell(key, title).mark] for title in ("Time", "Cost")}
+    assert best == {"Time": [], "Cost": ["beta"]}
+
+
 def test_one_arrow_anywhere_gives_the_direction_and_a_key_may_have_an_apostrophe(contest):
     header = 'model,cite,FPS (↑),↓ Steps,Time ↓ (s),"VRAM (GB, ↓)",Gain ↑↓'
     report = load_own_columns(contest, write_columns(f"{header}\nalpha,o'neil2025,1,2,3,4,5\n"))
