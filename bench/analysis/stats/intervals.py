@@ -50,6 +50,10 @@ DECIBELS_PER_RELATIVE_ERROR = 10 / math.log(10)
 MEDIAN_GAP = 0.5
 """A summary is skewed if its median differs from its mean by more than this fraction of the mean."""
 
+FEW_VIDEOS = 0.35
+"""The largest fraction of the videos that counts as a few. If a fraction p of them differs from the others by the same
+amount, the mean is sqrt(p / (1 - p)) standard deviations from the median."""
+
 MATMUL_BLOCK = 500
 """Number of resamples or sign patterns that are multiplied at once, to limit memory use."""
 
@@ -80,11 +84,14 @@ class Summary:
     def is_skewed(self) -> bool:
         """True if a few videos dominate the mean, so that the median is far from it (see `MEDIAN_GAP`).
 
-        A median of 0 is ignored, because it is normal for counts of rare events such as cuts.
+        A median of 0 is ignored, because it is normal for counts of rare events such as cuts. Two groups of similar
+        sizes are ignored too (see `FEW_VIDEOS`), although the median may lie in either one.
         """
         if not self.mean or not self.median:
             return False
-        return abs(self.mean - self.median) > MEDIAN_GAP * abs(self.mean)
+        gap = abs(self.mean - self.median)
+        variance = math.inf if self.std is None else self.std**2 * (self.n - 1) / self.n
+        return gap > MEDIAN_GAP * abs(self.mean) and gap**2 <= variance * FEW_VIDEOS / (1 - FEW_VIDEOS)
 
 
 NO_SUMMARY = Summary(None, None, None, None, None, 0, 0)

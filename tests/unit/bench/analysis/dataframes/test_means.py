@@ -133,3 +133,12 @@ def test_each_metric_model_and_window_has_its_own_mean():
 def test_the_windows_of_a_summary_are_in_the_order_of_time():
     scores = make_scores({("mawe", "a", READINGS[-1], window): [1.0, 2.0] for window in (1, 2, 0)})
     assert summarize_scores(scores, METRICS)["window"].tolist() == [0, 1, 2]
+
+
+@pytest.mark.parametrize(
+    ("values", "is_skewed"),
+    [([3, 3, 3, 10, 10, 10], False), ([1, 2, 3, 20, 40, 60], False), ([3, 3, 3, 3, 30, 30], True), ([1, 2, 90], True)],
+)
+def test_a_few_videos_dominate_a_mean_but_half_of_them_do_not(values, is_skewed):
+    lower_median = sorted(values)[(len(values) - 1) // 2]  # A survival curve has this median.
+    assert replace(summarize(values, range(len(values))), median=lower_median).is_skewed is is_skewed
