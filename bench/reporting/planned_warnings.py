@@ -31,10 +31,10 @@ def log_too_few_prompts(work: PreparedWork) -> None:
     num_tested_pairs = sum(map(bool, shared_counts))
     if not num_tested_pairs:
         return
+    required = fewest_prompts(num_tested_pairs)  # As in the report, whose correction covers all pairs.
+    purpose = f"to test the differences between {len(prompts)} models"
     if _expects_table_1(grid, records):
-        required, purpose = MIN_MEAN_RANK_PROMPTS, "for a clear winner in Table 1"
-    else:  # As in the report, whose correction covers all pairs.
-        required, purpose = fewest_prompts(num_tested_pairs), f"to test the differences between {len(prompts)} models"
+        required, purpose = MIN_MEAN_RANK_PROMPTS, f"for a clear winner in Table 1, and {required} {purpose}"
     if max(shared_counts) < required:
         subject = count_noun(max(shared_counts), "prompt is", "prompts are")
         log_message(f"note: {subject} too few to rank models. Use at least {required} {purpose}.")

@@ -10,11 +10,11 @@ import msgspec
 
 from bench._system.console import count_noun, escape_text
 from bench.config.catalog import FIRST_CHUNK, Catalog
-from bench.config.profile import DEFAULT_PROFILE, MergedOverrides, load_profile, merge_overrides, packaged_profiles
+from bench.config.profile import DEFAULT_PROFILE, load_profile, merge_overrides, packaged_profiles
 from bench.config.profile_sections import CLASS_KEY
 from bench.config.prompt import PromptSet
 from bench.config.settings import OFFLOAD
-from bench.errors import ConfigError
+from bench.errors import ConfigError, ConflictError
 from bench.inputs.prompt_lists import replace_score_prompts
 from bench.inputs.prompt_schedules import convert_to_frame
 from bench.planning.joining.joined_table import TABLE_ID, StoredChunk, Table, list_table_ids
@@ -22,7 +22,8 @@ from bench.planning.joining.metrics import take_table_metrics
 from bench.planning.prompt_selection import choose_prompts, is_prompt_count, take_first_prompts
 from bench.planning.run_options import DEFAULT_RUN_PROFILE, RunOptions
 from bench.store.run_info import settings_of_runs
-from bench.store.store import Store
+from bench.store.run_to_report import find_unused_folder
+from bench.store.store import Store, open_store
 from generators.api import Request, method_class
 from generators.weights import MissingWeightsError
 
@@ -70,15 +71,18 @@ def take_table_options(
     """Return the options and the catalog with which a command continues the table's first chunks."""
     given = merge_overrides(options.overrides)
     if options.redo == "mixed":
-        _refuse("--redo mixed", table, "has the first chunks, and every new video continues them")
+        raise ConfigError(
+            f"--redo mixed cannot take effect, because {table.label} has the first chunks, and every new video "
+            "continues them. Omit it"
+        )
     video = msgspec.structs.asdict(table.video)
     if options.frames not in (None, table.video.num_frames):
-        _refuse(f"--frames {options.frames}", table, f"has videos of {table.video.num_frames} frames")
-    _check_settings(table, given)
+        _refuse(f"--frames {options.frames}", table, options, f"has videos of {table.video.num_frames} frames")
+    _check_settings(table, options)
     seeds = options.seeds or given.get("run.seeds") or table.seeds
     if not isinstance(seeds, list | tuple | range) or any(seed not in table.seeds for seed in seeds):
         option = "--seeds" if options.seeds else "--set run.seeds"
-        _refuse(option, table, f"has only the seeds {','.join(map(str, table.seeds))}")
+        _refuse(option, table, options, f"has only the seeds {','.join(map(str, table.seeds))}")
 
     first_chunk = _choose_identifying_chunk(table, out)
     from_table = {
@@ -97,15 +101,15 @@ def _choose_identifying_chunk(table: Table, out: Store | None) -> StoredChunk:
     return next((chunk for chunk in chunks if chunk.digest in stored_ids), chunks[0])
 
 
-def _check_settings(table: Table, given: MergedOverrides) -> None:
+def _check_settings(table: Table, options: RunOptions) -> None:
     """Refuse a `--set` that asks for another format or other first chunks."""
     fixed = {"video": msgspec.structs.asdict(table.video), FIRST_CHUNK: table.first_chunk_settings}
-    for key, value in given.items():
+    for key, value in merge_overrides(options.overrides).items():
         section, _, name = key.partition(".")
         if section not in fixed or name in MACHINE_SETTINGS or fixed[section].get(name) == value:
             continue
         fact = f"has {key} = {fixed[section][name]!r}" if name in fixed[section] else "has its own first chunks"
-        _refuse(f"--set {key}", table, fact)
+        _refuse(f"--set {key}", table, options, fact)
 
 
 def _select_prompts(table: Table, options: RunOptions) -> PromptSet:
@@ -124,7 +128,7 @@ def _select_prompts(table: Table, options: RunOptions) -> PromptSet:
     for prompt in selection.prompts:
         match = known.get(repr(prompt.identity))
         if match is None or prompt.score_prompt not in ("", match.score_prompt):
-            _refuse("--prompts", table, f"lacks the prompt {prompt.text!r}")
+            _refuse("--prompts", table, options, f"lacks the prompt {prompt.text!r}")
         prompts.append(match)
     if len(prompts) == len(whole.prompts):
         return whole
@@ -137,10 +141,10 @@ def _check_prompt_options(table: Table, options: RunOptions) -> None:
         interval = convert_to_frame(options.switch_every, table.video.fps, "--switch-every")
         intervals = {change.at / number for prompt in table.prompts for number, change in enumerate(prompt.changes, 1)}
         if intervals != {interval}:
-            _refuse("--switch-every", table, f"does not switch its prompts every {interval} frames")
+            _refuse("--switch-every", table, options, f"does not switch its prompts every {interval} frames")
     replaced = replace_score_prompts(options.score_prompt, table.prompts)
     if [prompt.text_hash for prompt in replaced] != [prompt.text_hash for prompt in table.prompts]:
-        _refuse("--score-prompt", table, "was scored against other texts")
+        _refuse("--score-prompt", table, options, "was scored against other texts")
 
 
 def _list_extra_columns(table: Table) -> dict[str, dict[str, str]]:
@@ -148,5 +152,11 @@ def _list_extra_columns(table: Table) -> dict[str, dict[str, str]]:
     return {record.prompt.id: dict(record.extra) for record in table.records if not record.source}
 
 
-def _refuse(option: str, table: Table, fact: str) -> NoReturn:
-    raise ConfigError(f"{escape_text(option)} cannot take effect, because {table.label} {escape_text(fact)}. Omit it")
+def _refuse(option: str, table: Table, options: RunOptions, fact: str) -> NoReturn:
+    """Refuse an option that contradicts the table, and advise the same command without the table."""
+    folder = find_unused_folder(open_store(options.out or "results/run", records=False))
+    changes = {"--join": "", "--profile": options.profile, "--out": folder}
+    raise ConflictError(
+        f"{escape_text(option)} cannot take effect, because {table.label} {escape_text(fact)}. Omit it",
+        {"To use it in a second folder, without the table": changes},
+    )

@@ -152,7 +152,11 @@ def join_in_new_folder(table: Table | None) -> Iterator[None]:
         name = escape_text(table.records[0].joined_from)
         remedies: Remedies = {}
         for purpose, remedy in error.remedies.items():
-            if isinstance(remedy, str) or remedy.get("--out", str(table.store)) == str(table.store):
+            if (
+                isinstance(remedy, str)
+                or "--join" in remedy
+                or remedy.get("--out", str(table.store)) == str(table.store)
+            ):
                 remedies[purpose] = remedy
             else:
                 remedies[f"{purpose} (TABLE is the path of {name})"] = {**remedy, "--join": "TABLE"}

@@ -6,7 +6,7 @@ from pathlib import Path
 import pandas as pd
 
 from bench._system.console import count_noun, join_words
-from bench.analysis.dataframes.comparisons import has_too_few_prompts, name_test
+from bench.analysis.dataframes.comparisons import count_fewest_prompts, has_too_few_prompts, name_test
 from bench.analysis.inline_code import without_backticks
 from bench.analysis.metric_names import is_mawe, is_survival_time
 from bench.analysis.ranking.marks import is_better_mean
@@ -95,7 +95,7 @@ def _warn_of_few_prompts(comparisons: pd.DataFrame) -> str:
     prompts = count_noun(per_pair.max(), "prompt")
     if per_pair.min() < per_pair.max():
         prompts = f"{per_pair.min()} to {per_pair.max()} shared prompts per pair of models"
-    return f" With {prompts}, no difference can be significant."
+    return f" With {prompts}, no difference can be significant: a test needs {count_fewest_prompts(comparisons)}."
 
 
 def explain_excused_degradation(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> list[str]:

@@ -257,6 +257,11 @@ def test_options_that_contradict_the_table_are_refused(run, share):
     run(f"{JOIN} --frames 20 --seeds 3 --prompts theirs/run.json --set video.width=32 --set run.threads=2")
     assert describe_row("mine", "still") == describe_row("theirs", "pan")
 
+    advice = refuse(run, f"{JOIN} --seeds 4 --prompts 1").partition("python -m bench ")[2]
+    assert "--join" not in advice
+    assert "--out mine-2" in advice
+    run(f"{advice} --dry-run")
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize("damage", [lambda content: None, lambda content: content[: len(content) // 2]])

@@ -147,7 +147,7 @@ def test_the_plan_mentions_table_1_only_if_the_results_get_one(run_command, comm
     Path("p.txt").write_text("a red fox\na gray fox\n")
     plan = " ".join(run_command(f"{command} --dry-run").err.split())
     assert "too few to rank models" in plan
-    assert ("a clear winner in Table 1" in plan) == has_table_1
+    assert ("a clear winner in Table 1, and 6 to test" in plan) == has_table_1
 
 
 @pytest.mark.parametrize(("longer", "is_cut"), [(21, True), (30, False)])
