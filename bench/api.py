@@ -334,6 +334,8 @@ def report(
     columns: str | Path | None = None,
     prompts: str | Path | Sequence[str] = "",
     accept_changes: bool = False,
+    by: str = "",
+    tables_only: bool = False,
 ) -> Path | str:
     """Write an HTML report with tables and curves, and return its path or its address in object storage.
 
@@ -345,6 +347,8 @@ def report(
         methods: The models to show, in order, each as "NAME" or "NAME=TITLE". Defaults to all.
         metrics: The metrics to show, in the same form.
         prompts: Limit every row to the prompts of a list or, with "shared", to those that all models have.
+        by: Also write the main table with a block for each value of this tag, such as "subject" in "subject:animal".
+        tables_only: Write only the tables, delete nothing, and return the path of the main table.
         drift: Show drift in the results table under one definition, such as "start_end_15". With a metric, as in
             "imaging_quality:std_2s", add only that drift, beside the scores.
         scale: "vbench" normalizes the results table as VBench's totals do.
@@ -365,7 +369,7 @@ def report(
         baseline: A model to test all others against, for `ablation.tex`. `comparisons.csv` then has only these pairs.
         columns: A table with the column model, whose other columns are added to the main table and the ablation.
             The column cite has BibTeX keys.
-        highlight: A model to emphasize in the figures.
+        highlight: A model to emphasize in the tables and figures.
         filmstrip: The prompt to show in `filmstrip.pdf` and `over-time.pdf`: its id, some of its words, or a video's
             file name.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
@@ -389,6 +393,8 @@ def report(
         methods=_join_selection(methods),
         metrics=_join_selection(metrics),
         prompts=str(prompts) if isinstance(prompts, str | Path) else list(prompts),
+        by=by,
+        tables_only=tables_only,
         drift=drift,
         scale=scale,
         sort=sort,

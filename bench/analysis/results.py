@@ -119,6 +119,8 @@ class Results:
         needed = WINDOW_READINGS.intersection(readings)
         if needed not in self._summaries:
             scores = self.scores_with(needed)
+            if needed != WINDOW_READINGS:  # The intervals of the other windows would take most of the time.
+                scores = scores[~scores["reading"].isin(WINDOW_READINGS - needed)]
             self._summaries[needed] = build_summary_table(scores, self.records, self.info.metrics, self.exclusions)
         return self._summaries[needed]
 

@@ -40,8 +40,8 @@ def display_title(column: MetricInfo) -> str:
     A title that the user or a plugin chose is kept. The variant is left out, because a note names it once.
 
     Example:
-        >>> display_title(MetricInfo("stillness@std_2s", "Still, std_2s", "%", "lower", "1"))
-        'Frozen frames, std_2s'
+        >>> display_title(MetricInfo("stillness@vbench", "Still, VBench scale", "%", "lower", "1"))
+        'Frozen frames, VBench scale'
     """
     title, comma, reading = column.title.partition(", ")
     card = CARDS.get(column_metric(column.name).removesuffix("_within_shots"))

@@ -84,6 +84,13 @@ def _parse_lengths(
     help="Limit every row to the prompts of this list or, with 'shared', to those that all models have. Default: all.",
 )
 @click.option(
+    "--by",
+    default="",
+    metavar="TAG",
+    help="Also write by-TAG.tex, the main table with a block for each value of a tag, such as subject in "
+    "subject:animal.",
+)
+@click.option(
     "--baseline",
     default="",
     metavar="MODEL",
@@ -155,7 +162,7 @@ def _parse_lengths(
     "five. With --highlight, only the pairs that include that model are shown. Default: which video is better.",
 )
 @click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
-@click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the figures.")
+@click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the tables and figures.")
 @click.option(
     "--filmstrip",
     default="",
@@ -182,6 +189,9 @@ def _parse_lengths(
     type=click.Choice(["vbench"]),
     callback=none_to_empty,
     help="Also write the scores in VBench's format.",
+)
+@grouped_option(
+    OUTPUT, "--tables-only", is_flag=True, help="Skip the page, figures, previews and long data files. Delete nothing."
 )
 @grouped_option(OUTPUT, "--xlsx", is_flag=True, help="Also write the main tables as a workbook, tables.xlsx.")
 @grouped_option(OUTPUT, "--quiet", is_flag=True, help="Print only the path of the report, not its table.")
@@ -223,20 +233,20 @@ def report(
 
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
             page = write_result_file_report(profile, runs, out, options, names, progress)
-        print_output(
-            format_paths(str(page), list_report_files(page.parent) if progress.has_summary else (), None, screen)
-        )
+        names_files = progress.has_summary and not options.tables_only
+        print_output(format_paths(str(page), list_report_files(page.parent) if names_files else (), None, screen))
         return
     with open_runs(runs, out) as stores:
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
             page = write_report(*stores, folder=folder, options=options, progress=progress, inputs=runs)
             address = stores[0].upload_report(page)
-        archives = [name for name in (REVIEW_ARCHIVE, COMPARISON_ARCHIVE) if name in list_report_files(page.parent)]
+        written = [] if options.tables_only else list_report_files(page.parent)
+        archives = [name for name in (REVIEW_ARCHIVE, COMPARISON_ARCHIVE) if name in written]
         if archives:
             hint = f". Pass --report {quote_argument(str(folder))} when you import their answers" if folder else ""
             sized = [f"{name} ({(page.parent / name).stat().st_size / 1e6:,.1f} MB)" for name in archives]
             log_message(f"note: send reviewers only {join_words(sized, 'or')} from the report's folder{hint}")
-        files = {*list_report_files(page.parent)}.difference(progress.empty_curves) if progress.has_summary else set()
+        files = {*written}.difference(progress.empty_curves) if progress.has_summary else set()
         print_output(format_paths(str(address), files, options.bundle, screen))
         for store in stores:
             store.raise_if_corrupt()  # The report lists corrupt files, and the exit code must show them too.

@@ -61,6 +61,7 @@ from bench.inputs.tables.reader import (
     build_row,
     read_table,
 )
+from bench.inputs.tags import split_tags
 from bench.inputs.times import find_time_labels
 from bench.inputs.unread_fields import check_unread_fields, format_warning, read_video_rows
 from bench.store.file_operations import is_visible
@@ -413,7 +414,7 @@ def _parse_tags(row: Row) -> tuple[str, ...]:
     """Return a row's tags, plus one tag for each VBench dimension."""
     tags = row.known.get("tags", [])
     if isinstance(tags, str):
-        tags = [tags]
+        tags = split_tags(tags)
     if not isinstance(tags, list) or not all(isinstance(tag, str) for tag in tags):
         raise ConfigError(f"{row.where}: `tags` must be a list of strings")
     dimensions = row.known.get("dimension", [])

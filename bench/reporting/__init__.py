@@ -27,7 +27,7 @@ def write_report(
     progress: ReportProgress = SILENT,
     inputs: Sequence[str] = (),
 ) -> Path:
-    """Write a report and return the path of its `index.html`.
+    """Write a report and return the path of its `index.html`, or of its main table if it has only the tables.
 
     Args:
         stores: One or more results folders, which are combined into one table. Each needs at least its `run.json`.
@@ -65,6 +65,10 @@ def write_report(
         folder = stores[0].path / "report"
     if options.compact and options.bundle is None:
         raise ConfigError("--compact applies to a bundle. Add --bundle FILE.zip")
+    if options.bundle is not None and options.tables_only:
+        raise ConfigError(
+            "--bundle packs a whole report, so it cannot be combined with --tables-only. Omit one of them"
+        )
     if options.bundle is not None:
         check_output(options.bundle, BUNDLE, made=folder, inputs=inputs)
     try:

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from bench._system.console import escape_text, log_message, normalize_nfc
+from bench._system.console import escape_text, join_words, log_message, normalize_nfc
 from bench._system.portability import describe_write_error, retry_while_open
 from bench.errors import StoreError
 from bench.store.bundles import read_bundled_digests
@@ -163,6 +163,23 @@ class ReportFolder:
         for subfolder in self._list_subfolders():
             if any(name.startswith(f"{subfolder.name}/") for name in self._earlier):
                 _remove_if_empty(subfolder)
+        self._store_list(options)
+
+    def keep_stale_files(self, options: Mapping[str, object] | None = None) -> None:
+        """Finish a partial report like `remove_stale_files`, but keep the earlier files, and name them in a note."""
+        bundled = {name: {digest} for name, digest in read_bundled_digests(self.path).items()}
+        written = set(map(_fold_case, self.written))
+        stale = []
+        for name, digests in sorted((bundled | self._earlier).items()):
+            if _fold_case(name) not in written and is_taken(self.path / name):
+                self._add(name, digests)  # The next whole report can still replace or delete it.
+                stale.append("".join(name.partition("/")[:2]))
+        self._store_list(options)
+        if stale:
+            names = escape_text(join_words(list(dict.fromkeys(stale))))
+            log_message(f"note: left as they were, and possibly outdated: {names}. To update them, omit --tables-only.")
+
+    def _store_list(self, options: Mapping[str, object] | None) -> None:
         if is_taken(self.path / FILE_LIST) and read_list(self.path / FILE_LIST) is None:
             self._set_aside(FILE_LIST)
         listing = {"files": sorted(self.written), **encode_digests(self._digests), **(options or {})}

@@ -8,7 +8,10 @@ from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.report_content.sections.report import Report
 from bench.reporting.figures.model_curves import group_curves, list_means
 
-TABLE_1_FILE, PROTOCOL_FILE = "table1.tex", "protocol.tex"
+TABLE_1_FILE, PROTOCOL_FILE, PAPER_TABLE_FILE = "table1.tex", "protocol.tex", "paper-table.tex"
+
+CATEGORY_PREFIX = "by-"
+"""The start of the names of the files of `--by`."""
 
 USER_STUDY_FILE = "user-study.tex"
 
@@ -19,7 +22,7 @@ PAPER_FILES = {
     USER_STUDY_FILE: "the user study, with the share of the answers that prefer each model",
     "curves.pdf": "the stability curves, two columns wide",
     "curves-column.pdf": "the same curves, one column wide",
-    "paper-table.tex": "the table, with one number per cell",
+    PAPER_TABLE_FILE: "the table, with one number per cell",
     "survival.pdf": "how long each model lasts",
     "figures/window-degradation.pdf": "degradation over time",
     "over-time.pdf": "frames of one prompt above their curves, two columns wide",
@@ -31,7 +34,7 @@ PAPER_FILES = {
 OPTIONAL_FILES = (
     "filmstrip.pdf",
     "figures/window-degradation.pdf",
-    "paper-table.tex",
+    PAPER_TABLE_FILE,
     "survival.pdf",
     "scores.tex",
     "over-time.pdf",
@@ -44,8 +47,15 @@ CURVE_PREFIXES = ("figures/training.", "figures/window-")
 MAX_FILES = 5
 
 
+def name_main_table(report: Report) -> str:
+    """Return the LaTeX file of the table with which a report opens, apart from an ablation."""
+    if report.has_table_1:
+        return TABLE_1_FILE
+    return PROTOCOL_FILE if report.leads_with_protocol else PAPER_TABLE_FILE
+
+
 def list_paper_files(files: Collection[str]) -> dict[str, str]:
-    """Return the descriptions of at most five of a report's files, by name.
+    """Return the descriptions of at most five of a report's files and of the table of `--by`, by name.
 
     Example:
         >>> [*list_paper_files(["figures/curve-mawe.pdf", "figures/window-mawe.pdf", "paper-table.tex", "videos.csv"])]
@@ -60,7 +70,8 @@ def list_paper_files(files: Collection[str]) -> dict[str, str]:
         is_curve = name.startswith(CURVE_PREFIXES) and name.endswith(".pdf")
         if is_curve and name not in PAPER_FILES and len(chosen) < MAX_FILES:
             chosen[name] = "scores over time"
-    return chosen
+    by_tag = [name for name in files if name.startswith(CATEGORY_PREFIX) and name.endswith(".tex")]
+    return chosen | dict.fromkeys(by_tag, "the main table, with a block for each category")
 
 
 def list_empty_curves(report: Report, windows: pd.DataFrame) -> list[str]:

@@ -1,7 +1,7 @@
 """Write a protocol's table from result files alone, for `report --profile`."""
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import fields, replace
 from pathlib import Path
 
@@ -38,7 +38,7 @@ from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
 from bench.reporting.figures.table_1_curves import DATA_FILE as CURVES_FILE
-from bench.reporting.figures.table_1_curves import WINDOWS_FIGURE, draw_window_curves
+from bench.reporting.figures.table_1_curves import draw_window_curves, write_curves_caption
 from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.html.page import render_protocol_page
 from bench.reporting.interchange import data_files
@@ -63,6 +63,7 @@ SUPPORTED_OPTIONS = (
     "baseline",
     "title",
     "plugins",
+    "tables_only",
     "seconds",
     "shorter_lengths",
 )
@@ -77,7 +78,7 @@ def write_result_file_report(
     names: str = "",
     progress: ReportProgress = SILENT,
 ) -> Path:
-    """Write the table, its curves, its data files and its page, and return the path of the page.
+    """Write the table, its curves, its data files and its page, and return the path of the page or the table.
 
     Args:
         profile_name: The name or the file of a profile with a protocol.
@@ -141,12 +142,15 @@ def write_result_file_report(
     if advice := advise_on_shared_prompts(report.rows, inputs, options):
         log_message(f"note: {advice}")
     with lock_report_folder(Path(out)), ReportFolder(Path(out)) as folder:
-        texts = _format_files(report, options.title, _draw_curves(report, folder))
+        texts = _format_tables(report)
+        if not options.tables_only:
+            texts["index.html"] = render_protocol_page(report, options.title, _draw_curves(report, folder))
         log_rejected_characters(texts)
         for name, text in texts.items():
             folder.write_text(name, text)
-        folder.remove_stale_files({"has_imports": True})
-    return folder.path / "index.html"
+        finish = folder.keep_stale_files if options.tables_only else folder.remove_stale_files
+        finish({"has_imports": True})
+    return folder.path / (PROTOCOL_FILE if options.tables_only else "index.html")
 
 
 def _check_options(profile_name: str, folders: Sequence[str], options: ReportOptions) -> None:
@@ -236,16 +240,17 @@ def _draw_curves(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
         return draw_window_curves(arrange_for_figures(report), report.clip_curves, folder)
 
 
-def _format_files(report: Report, title: str, figures: Mapping[str, SavedFigure]) -> dict[str, str]:
+def _format_tables(report: Report) -> dict[str, str]:
     texts = {
         **format_table_files(build_paper_protocol_table(report), report),
         **(format_table_files(build_ablation_table(report), report) if report.ablation else {}),
         "protocol.csv": format_csv(tabulate_protocol(report)),
         "scores.csv": format_csv(data_files.tabulate_mean_scores(report)),
         "comparisons.csv": format_csv(data_files.tabulate_comparisons(report)),
-        "index.html": render_protocol_page(report, title, figures),
     }
     if report.clip_curves is not None:
         texts[CURVES_FILE] = format_csv(report.clip_curves.points)
-        texts[PROTOCOL_FILE] += format_caption_comment(figures[WINDOWS_FIGURE].caption)
+        texts[PROTOCOL_FILE] += format_caption_comment(
+            write_curves_caption(arrange_for_figures(report), report.clip_curves)
+        )
     return texts

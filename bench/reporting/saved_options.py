@@ -5,7 +5,7 @@ this user has passed before in any case.
 """
 
 from collections.abc import Mapping
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import msgspec
@@ -30,6 +30,13 @@ def encode_options(options: ReportOptions) -> dict[str, object]:
     if options.prompts != SHARED_PROMPTS:
         fields["has_prompt_list"] = bool(fields.pop("prompts"))
     return {**fields, "has_imports": bool(options.imports)}
+
+
+def encode_table_options(options: ReportOptions, folder: Path) -> dict[str, object]:
+    """Like `encode_options`, after `--tables-only`. The folder keeps its page and archives, and so their options."""
+    earlier = read_saved_options(folder)
+    whole = replace(options, tables_only=False, all_videos=earlier.all_videos, review_prompts=earlier.review_prompts)
+    return encode_options(replace(whole, questions=options.questions or earlier.questions))
 
 
 def read_saved_options(folder: Path) -> ReportOptions:

@@ -19,7 +19,8 @@ from bench.analysis.scores import build_tidy_scores
 from bench.errors import ConfigError
 from bench.human_eval.questions import parse_questions
 from bench.report_content.sections.ablation import build_ablation
-from bench.report_content.sections.build import build_full_report, require_drift_values
+from bench.report_content.sections.build import add_series_errors, build_table_report, require_drift_values
+from bench.report_content.sections.categories import build_categories
 from bench.report_content.sections.fidelity_summary import fidelity_table
 from bench.report_content.sections.lengths import add_shorter_lengths
 from bench.report_content.sections.missing_table_1 import explain_missing_table_1
@@ -31,9 +32,14 @@ from bench.report_content.sections.report_options import ReportOptions, select_f
 from bench.report_content.sections.timelines import summarize_time_windows
 from bench.report_content.sentences.unfinished import advise_on_finishing
 from bench.reporting.figures.contact_sheets import draw_sheets
-from bench.reporting.figures.curves_caption import format_caption_comment
+from bench.reporting.figures.curves_caption import format_caption_comment, write_over_time_caption
 from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
-from bench.reporting.figures.frames_over_time import VideoCurves, omit_trivial_baselines, select_video_curves
+from bench.reporting.figures.frames_over_time import (
+    OVER_TIME_FILE,
+    VideoCurves,
+    omit_trivial_baselines,
+    select_video_curves,
+)
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.figures.saving import SavedFigure
 from bench.reporting.figures.style import explain_missing_glyphs
@@ -55,13 +61,20 @@ from bench.reporting.html.previews import Previews, write_previews
 from bench.reporting.interchange import bundle, data_files, parquet, vbench_files, workbook
 from bench.reporting.interchange.blind_archives import write_blind_archives
 from bench.reporting.interchange.csv_text import format_csv
-from bench.reporting.paper_files import PROTOCOL_FILE, TABLE_1_FILE, list_empty_curves, list_paper_files
+from bench.reporting.paper_files import (
+    PROTOCOL_FILE,
+    TABLE_1_FILE,
+    list_empty_curves,
+    list_paper_files,
+    name_main_table,
+)
 from bench.reporting.progress_events import ReportProgress
 from bench.reporting.renderers.latex import to_latex
 from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.renderers.tex_characters import find_rejected_characters
-from bench.reporting.saved_options import encode_options
+from bench.reporting.saved_options import encode_options, encode_table_options
 from bench.reporting.tables.ablation_table import build_ablation_table
+from bench.reporting.tables.category_table import build_category_tables, name_category_table, tabulate_categories
 from bench.reporting.tables.citations import add_citations
 from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.tables.display import (
@@ -85,11 +98,13 @@ from bench.store.file_operations import path_exists
 from bench.store.inspection.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
 
+SUMMARY_FILE = "table1.txt"
+
 
 def write_report_files(
     unshortened: LoadedResults, path: Path, options: ReportOptions, progress: ReportProgress, arguments: Sequence[str]
 ) -> Path:
-    """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`.
+    """Write a report into the folder `path` and return the path of its main file. See `write_report`.
 
     `progress.show_summary` prints Table 1 or the scorecard, so that the user sees it before the slow files are written.
     `arguments` name the inputs and the output in a suggested command.
@@ -102,7 +117,7 @@ def write_report_files(
         loaded = replace(loaded, stored=sources)
     table_1_note = explain_missing_table_1(sources, options.metrics)
     try:
-        report = build_full_report(loaded, options)
+        report = build_table_report(loaded, options)
     except ConfigError as error:  # `--metrics` may name a metric of Table 1 that was not scored.
         if not table_1_note:
             raise
@@ -114,7 +129,12 @@ def write_report_files(
     report = replace(report, questions=parse_questions(options.questions))
     report = replace(report, ablation=build_ablation(report, options))
     report = replace(report, clip_curves=build_clip_curves(report))
+    report = replace(report, categories=build_categories(unshortened, options))
+    for_paper = report
+    if not options.tables_only:
+        report = replace(add_series_errors(report), original=for_paper)
     filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
+    curves = _select_filmstrip_curves(report, filmstrip_videos, loaded, options)
 
     with lock_report_folder(path):  # The bundle copies the report's files, so it needs the lock too.
         with ReportFolder(path) as folder:
@@ -129,15 +149,18 @@ def write_report_files(
 
             # 3. Write the tables, the figures and the previews.
             progress.show_step("tables")
+            _write_paper_tables(for_paper, curves, options, folder)
+            if options.tables_only:
+                _finish_with_tables(report, loaded, options, folder)
+                return path / name_main_table(report)
             tables = build_data_tables(report, loaded)
-            _write_tables(report, tables, options, folder)
+            _write_data_files(report, tables, options, folder)
             with explain_missing_glyphs(row.title for row in report.rows):
                 progress.show_step("figures")
                 figures = draw_plots(report, tables, folder)
                 videos = _write_videos(report, filmstrip_videos, options, folder, progress)
                 progress.show_step("filmstrips and the page")
                 draw_sheets(arrange_for_figures(report), videos.previews, folder)
-                curves = _select_filmstrip_curves(report, filmstrip_videos, loaded, options)
                 draw_filmstrip(arrange_for_figures(report), filmstrip_videos, curves, videos.previews, folder)
 
             # 4. Write the page, which links to all of them.
@@ -158,8 +181,7 @@ def write_report_files(
                 for_page = replace(for_page, review=bundle.anonymize_summary(for_page.review, sources))
             with muted_messages():  # The first page has logged the same messages.
                 page = None if options.compact else render(replace(for_page, own_columns=()), video_links={})
-                shared = replace(report, own_columns=(), citations={})
-                texts = _build_captioned_files(shared) if options.columns else {}
+                texts = _build_shared_texts(for_paper, curves) if options.columns else {}
             bundle.write_bundle(sources, folder, tables, page, options.bundle, texts)
     return path / "index.html"
 
@@ -187,7 +209,7 @@ def _select_filmstrip_curves(
     if curves is not None or not options.metrics or not videos:
         return curves
     with muted_messages():  # The report has logged the same messages.
-        default_report = build_full_report(loaded, replace(options, metrics="", sort=""))
+        default_report = build_table_report(loaded, replace(options, metrics="", sort=""))
     return select_video_curves(arrange_for_display(default_report), videos)
 
 
@@ -228,10 +250,33 @@ def _write_videos(
     return _PageVideos(previews, (sampled_keys, sampling_note), review_sample)
 
 
-def _write_tables(
+def _write_paper_tables(
+    report: Report, curves: VideoCurves | None, options: ReportOptions, folder: ReportFolder
+) -> None:
+    """Write the tables as Markdown and LaTeX, and any export in VBench's format."""
+    texts = _build_captioned_files(report, curves)
+    if options.export:
+        texts |= vbench_files.build_vbench_files(report.with_whole_videos)
+    for name, text in texts.items():
+        folder.write_text(name, text)
+    log_rejected_characters(texts)
+
+
+def _finish_with_tables(report: Report, loaded: LoadedResults, options: ReportOptions, folder: ReportFolder) -> None:
+    """End `--tables-only` with the short CSV files, and with the workbook if the options request it."""
+    for name, table in _build_short_tables(report).items():
+        folder.write_text(name, format_csv(table))
+    if options.xlsx:
+        _write_workbook(build_data_tables(report, loaded), folder)
+    if options.review_prompts:
+        log_message("note: --tables-only writes no archives for --review-prompts.")
+    folder.keep_stale_files(encode_table_options(options, folder.path))
+
+
+def _write_data_files(
     report: Report, tables: Mapping[str, pd.DataFrame], options: ReportOptions, folder: ReportFolder
 ) -> None:
-    """Write the CSV, text, Markdown, LaTeX and Parquet files, and the exports that the options request."""
+    """Write the CSV and Parquet files, the long text files, and the workbook if the options request it."""
     for runs in report.training_curves:
         if len(runs) > 1:
             names = escape_text(join_words(runs, most=MAX_NAMED_RUNS))
@@ -239,29 +284,39 @@ def _write_tables(
                 f"note: {names} form one curve, because their steps follow each other. In training.csv, the column "
                 "`folder` has each row's own results folder."
             )
-    texts = {name: format_csv(table) for name, table in tables.items()}
-    texts |= _build_captioned_files(report)
-    if options.export:
-        texts |= vbench_files.build_vbench_files(report.with_whole_videos)
-    for name, text in texts.items():
-        folder.write_text(name, text)
-    log_rejected_characters(texts)
+    for name, table in tables.items():
+        folder.write_text(name, format_csv(table))
+    folder.write_text(SUMMARY_FILE, format_summary(report))
+    folder.write_text("drift.md", format_drift_markdown(report))
     with folder.replacing(parquet.PARQUET_FILE) as temporary:
         parquet.write_parquet(report.with_whole_videos, temporary)
     if options.xlsx:
-        with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
-            workbook.write_workbook(tables, temporary)
+        _write_workbook(tables, folder)
 
 
-def _build_captioned_files(report: Report) -> dict[str, str]:
-    """Return `build_text_files`, with the caption of the curves in a comment below their table."""
+def _write_workbook(tables: Mapping[str, pd.DataFrame], folder: ReportFolder) -> None:
+    with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
+        workbook.write_workbook(tables, temporary)
+
+
+def _build_captioned_files(report: Report, video_curves: VideoCurves | None) -> dict[str, str]:
+    """Return `build_text_files`, with the captions of the figures in comments below their tables."""
     texts = build_text_files(report)
+    if video_curves is not None:
+        caption = write_over_time_caption(arrange_for_figures(report), video_curves)
+        texts[name_main_table(report)] += format_caption_comment(caption, OVER_TIME_FILE)
     name, curves = PROTOCOL_FILE, report.clip_curves
     if report.table_1 is not None:
         name, curves = TABLE_1_FILE, select_table_1_curves(report, report.table_1)
     if curves is not None and curves.metrics:
         texts[name] += format_caption_comment(write_curves_caption(arrange_for_figures(report), curves))
     return texts
+
+
+def _build_shared_texts(report: Report, video_curves: VideoCurves | None) -> dict[str, str]:
+    """Return the tables for a bundle, which omits the user's own columns and citations."""
+    shared = replace(report, own_columns=(), citations={})
+    return {SUMMARY_FILE: format_summary(add_series_errors(shared)), **_build_captioned_files(shared, video_curves)}
 
 
 def log_rejected_characters(texts: Mapping[str, str]) -> None:
@@ -287,15 +342,27 @@ def find_highlighted_model(report: Report, name: str) -> str:
     raise ConfigError(f"--highlight {name}: unknown model. Available: {available}")
 
 
+def _build_short_tables(report: Report) -> dict[str, pd.DataFrame]:
+    """Return the DataFrames of the CSV files with the numbers and the tests of the paper's tables, by file name."""
+    tables = {
+        "table1.csv": add_own_fields(data_files.tabulate_results(report), [row.method for row in report.rows], report),
+        "scores.csv": data_files.tabulate_mean_scores(report),
+        "comparisons.csv": data_files.tabulate_comparisons(report),
+    }
+    if report.protocol is not None:
+        tables["protocol.csv"] = tabulate_protocol(report)
+    if report.categories is not None:
+        tables[f"{name_category_table(report.categories)}.csv"] = tabulate_categories(report, report.categories)
+    return tables
+
+
 def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.DataFrame]:
     """Return the DataFrame of each CSV file, by file name. `videos.csv` includes every loaded metric."""
     results = report.results
     whole = report.with_whole_videos
     tables = {
-        "table1.csv": add_own_fields(data_files.tabulate_results(report), [row.method for row in report.rows], report),
-        "scores.csv": data_files.tabulate_mean_scores(report),
+        **_build_short_tables(report),
         "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(loaded, loaded.exclusions), results.videos),
-        "comparisons.csv": data_files.tabulate_comparisons(report),
         "drift-tests.csv": data_files.tabulate_drift_tests(report.drift_tests),
         "segments.csv": data_files.tabulate_segments(whole),
         **data_files.tabulate_summaries(report),
@@ -311,8 +378,6 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
         tables[CURVES_FILE] = report.clip_curves.points
     if report.info.reference:
         tables["fidelity.csv"] = fidelity_table(results)
-    if report.protocol is not None:
-        tables["protocol.csv"] = tabulate_protocol(report)
     if report.stability:
         tables["survival.csv"] = data_files.tabulate_survival(report)
     if report.training_curves:
@@ -321,16 +386,14 @@ def build_data_tables(report: Report, loaded: LoadedResults) -> dict[str, pd.Dat
 
 
 def build_text_files(report: Report) -> dict[str, str]:
-    """Return the contents of the plain-text, Markdown and LaTeX files, by file name."""
+    """Return the contents of the tables' Markdown and LaTeX files, by file name."""
     columns = select_scored_columns(arrange_for_display(report))
     scores = build_appendix_table(report, columns, "scores")
     texts = {
-        "table1.txt": format_summary(report),
         "scores.tex": _format_latex(
             [scores, *build_first_seconds_tables(report), *build_review_tables(report, "scores-review")], report
         ),
         "paper-table.tex": _format_latex([build_paper_table(report)], report),
-        "drift.md": format_drift_markdown(report),
     }
     if report.has_table_1:
         texts |= format_table_files(build_paper_table_1(report), report)
@@ -338,6 +401,9 @@ def build_text_files(report: Report) -> dict[str, str]:
         texts |= format_table_files(build_ablation_table(label_toy_models(report)), report)
     if report.protocol is not None:
         texts |= format_table_files(build_paper_protocol_table(report), report)
+    if report.categories is not None:
+        whole, parts = build_category_tables(report, report.categories)
+        texts |= format_table_files(whole, report, latex_parts=parts)
     if report.stability:
         stability = build_appendix_table(report, select_stability_columns(report.columns), "stability")
         texts["stability.tex"] = _format_latex([stability, *build_review_tables(report, "stability-review")], report)
@@ -355,13 +421,18 @@ def build_user_study_files(report: Report) -> dict[str, str]:
     return format_table_files(table, report) | {f"{table.name}.csv": format_csv(tabulate_user_study(study))}
 
 
-def format_table_files(table: Table, report: Report) -> dict[str, str]:
-    """Return a table as LaTeX and as Markdown, by file name."""
-    return {f"{table.name}.tex": _format_latex([table], report), f"{table.name}.md": to_markdown(table)}
+def format_table_files(table: Table, report: Report, latex_parts: Sequence[Table] = ()) -> dict[str, str]:
+    """Return a table as LaTeX and as Markdown, by file name. Any `latex_parts` replace it in LaTeX."""
+    markdown = to_markdown(_add_highlight(table, report))
+    return {f"{table.name}.tex": _format_latex(latex_parts or [table], report), f"{table.name}.md": markdown}
 
 
 def _format_latex(tables: Sequence[Table], report: Report) -> str:
-    return to_latex([add_citations(table, report) for table in tables])
+    return to_latex([add_citations(_add_highlight(table, report), report) for table in tables])
+
+
+def _add_highlight(table: Table, report: Report) -> Table:
+    return replace(table, highlight=report.highlight or None)
 
 
 def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:

@@ -1,6 +1,7 @@
 """Test combinations of `report` options on runs with real metrics."""
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -8,7 +9,12 @@ import pandas as pd
 import pytest
 
 import bench
+from bench.config.prompt import Prompt
+from bench.errors import ConfigError
 from tests.conftest import REPOSITORY
+from tests.support.curve_runs import make_video
+from tests.support.protocol_runs import import_long_results, write_unscored_run
+from tests.support.table_1 import save_run
 
 STORED = REPOSITORY / "tests" / "releases" / "3d66d7f"
 QUICK = {"first_chunk.num_inference_steps": 2}
@@ -50,3 +56,56 @@ def test_files_keep_their_headers_without_any_metric_column(run: Path, tmp_path:
     bench.run("still", 1, frames=32, metrics="collapse", out=one, executor="serial", set=QUICK)
     empty = Path(bench.report(one, metrics="collapse", drift="vde")).with_name("scores.csv")
     assert empty.read_text().splitlines() == whole.read_text().splitlines()[:1]
+
+
+def read_files(folder):
+    return {path.relative_to(folder): path.read_bytes() for path in Path(folder).rglob("[!.]*") if path.is_file()}
+
+
+def write_tagged_run():
+    videos = [make_video(name, prompt=Prompt("p", "a fox", ("subject:animal",)), num_frames=40) for name in "ab"]
+    return save_run(Path("run"), videos)
+
+
+@pytest.mark.usefixtures("workdir")
+def test_tables_only_writes_the_same_bytes_and_deletes_nothing(run_command):
+    write_tagged_run()
+    run_command("report run --by subject --highlight a --out whole")
+    run_command("report run --by subject --highlight a --out tables --tables-only")
+    whole, tables = read_files("whole"), read_files("tables")
+    assert tables.items() < whole.items()
+    assert {name for name in whole if name.suffix == ".tex"} < tables.keys()
+    assert {name.suffix for name in tables} == {".tex", ".md", ".csv"}
+
+    output = run_command("report run --methods a=Ours,b --out whole --tables-only")
+    assert read_files("whole").keys() == whole.keys()
+    outdated = re.search("outdated: (.*)", output.err)[1]
+    assert [name in outdated for name in ("index.html", "by-subject.tex", "table1.tex")] == [True, True, False]
+
+    run_command("report run --out whole")  # It still knows the earlier files as its own.
+    assert read_files("whole").keys() == {name for name in whole if name.stem != "by-subject"}
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [({"prompts": "1"}, "Write them into a file"), ({"tables_only": True, "bundle": "a.zip"}, "Omit one")],
+)
+def test_an_option_that_cannot_work_is_refused_with_advice(options, advice):
+    with pytest.raises(ConfigError, match=advice):
+        bench.report(write_tagged_run().path, **options)
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize("has_table_1", [True, False])
+def test_the_main_table_has_an_imported_column_that_metrics_names(has_table_1):
+    if has_table_1:
+        videos = [make_video(name, source=f"/{name}/0-0.mp4" * (name == "b"), num_frames=40) for name in "ab"]
+        store, model, metrics = save_run(Path("run"), videos), "b", "mawe,scuts,clip"
+    else:
+        store, model, metrics = write_unscored_run(Path("run"), profile="vbench-long"), "ours", "scuts"
+    import_long_results(store, model, {"temporal_flickering": [0.875]})
+    table = bench.report(store.path, metrics=f"{metrics},temporal_flickering=Flicker", tables_only=True)
+    assert table.name == ("table1.tex" if has_table_1 else "paper-table.tex")
+    for path in {table, *table.parent.glob("protocol.tex")}:
+        assert re.search(r"(?s)Flicker.*& (0\.8[78]|87\.50)", path.read_text(encoding="utf-8")), path

@@ -80,21 +80,21 @@ def test_shortened_videos_of_different_frame_rates_are_described_in_seconds():
 
 
 @pytest.mark.parametrize(
-    ("settings", "setup"),
+    ("settings", "caveats"),
     [
-        ({"flow": "raft_large", "size": 720, "flow_weights": ""}, None),
-        ({"flow": "dis", "size": 720}, "DIS at 720"),
-        ({"flow": "raft_large", "size": 256}, "RAFT at 256"),
-        ({"flow": "raft_large", "size": 720, "flow_weights": "sha256:0123"}, "RAFT with other weights at 720"),
+        ({"flow": "raft_large", "size": 720, "flow_weights": ""}, []),
+        ({"flow": "dis", "size": 720}, ["from DIS"]),
+        ({"flow": "raft_large", "size": 256}, ["at 256"]),
+        ({"flow": "raft_large", "size": 720, "flow_weights": "sha256:0123"}, ["RAFT weights"]),
     ],
 )
-def test_the_printed_note_says_if_mawe_has_another_flow_or_size(settings, setup):
+def test_a_table_says_once_and_in_words_if_mawe_has_another_flow_or_size(settings, caveats):
     videos = make_scored_videos("alpha", (20.0, 7.0, 0.0, 30.0), range(2))
     for video in videos:
         video.scores["mawe"] = replace(video.scores["mawe"], settings=settings)
     formats = write_formats(build_from_videos(videos))
     for name in PAPER_TABLES:
-        assert re.findall(r"optical flow from (.*?) \$", formats[name]) == ([setup] if setup else []), name
+        assert re.findall(r"from DIS|at \d+|RAFT weights|raft|sha256|\bdis\b", formats[name]) == caveats, name
 
 
 @pytest.mark.parametrize(("late_error", "is_logarithmic"), [(6.0, False), (5000.0, True)])
@@ -109,3 +109,11 @@ def test_the_caption_of_the_curves_explains_the_ratio_of_means_and_a_logarithmic
 def test_a_curve_whose_values_are_all_zero_is_not_recommended(cuts, expected):
     report = build_report(make_video("a", cuts=cuts), make_video("b"))
     assert list_empty_curves(report, summarize_time_windows(report.results)) == expected
+
+
+def test_the_highlighted_model_has_a_bold_name_in_every_table():
+    videos = [video for name in ("alpha", "beta") for video in make_scored_videos(name, (2.0, 7.0, 0.0, 3.0), [0])]
+    formats = write_formats(replace(build_from_videos(videos), highlight="beta"))
+    for name in PAPER_TABLES:
+        assert re.findall(r"(?m)^\\textbf\{(.*?)\} &", formats[name]) == ["Beta"], name
+    assert re.findall(r"(?m)^\| \*\*(.*?)\*\*", formats["table1.md"]) == ["Beta"]

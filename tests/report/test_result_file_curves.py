@@ -104,7 +104,7 @@ def test_a_drift_uses_whole_clips(drift, seconds, expected, scale):
     assert table["aesthetic_quality"].tolist() == [pytest.approx(scale * expected)]
     assert "subject_consistency" not in table
     assert pd.read_csv("paper/scores.csv")["mean"].tolist() == [pytest.approx(expected)]
-    assert f"Aesthetic Quality ({drift})\N{NO-BREAK SPACE}↓" in Path("paper/index.html").read_text(encoding="utf-8")
+    assert "Aesthetic Quality drift\N{NO-BREAK SPACE}↓" in Path("paper/index.html").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(

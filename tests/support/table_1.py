@@ -8,6 +8,7 @@ from bench.config.prompt import Prompt
 from bench.reporting.html.page import render_page
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.over_time import format_drift_markdown
 from bench.reporting.terminal.report_summary import format_summary
 from bench.reporting.terminal.screen import Screen
 from bench.reporting.write import build_text_files
@@ -109,6 +110,7 @@ def build_checked_report(videos, mawe=None):
 def write_formats(report):
     """Return Table 1 in each format, without the comments of LaTeX and without the markup of the page."""
     files = {name: re.sub(r"(?m)^%.*", "", text) for name, text in build_text_files(report).items()}
+    files |= {"drift.md": format_drift_markdown(report), "table1.txt": format_summary(report)}
     page = render_page(arrange_for_display(report), {}, Previews({}, ()), ((), ""), {})
     section = re.search(r'<section id="table-1">.*?</section>', page, re.DOTALL)[0]
     page_text = re.sub(r"<.*?>", " ", " ".join(section.split()).replace("</tr>", "\n"))

@@ -7,6 +7,7 @@ from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.results import Results
 from bench.analysis.temporal.switch_scores import find_excused_metrics
 from bench.analysis.temporal.windows import VBENCH, VIDEO, column_name
+from bench.analysis.titles import display_title
 from bench.errors import ConfigError
 from bench.inputs.result_files.imports import is_imported_column
 from metrics.aggregation.drift import DRIFTS
@@ -43,7 +44,7 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
         if metric.name not in available:
             continue
         better = "neither" if metric.name in excused else DRIFTS[reading].better
-        title = f"{metric.title}, {reading}"
+        title = f"{display_title(metric)} drift"
         name = column_name(metric.name, reading)
         columns.append(MetricInfo(name, title, metric.unit, better, metric.version, is_plugin=metric.is_plugin))
     return tuple(columns)

@@ -128,7 +128,7 @@ def with_drift_table(profile: Profile, protocol: Protocol, drift: str, *, is_len
     for name, column in protocol.columns.items():
         if name in DIMENSIONS and name not in CONSISTENCIES and not column.rated:
             times = 1.0 if drift in RELATIVE_DRIFTS else column.times
-            title = f"{column.title} ({drift})"
+            title = f"{column.title} drift"
             columns[name] = {"title": title, "metric": name, "reading": drift, "times": times, "decimals": DECIMALS}
     if not columns:
         raise ConfigError(f"--drift needs the clips of VBench-Long, but --profile {profile.name} has no such column")

@@ -40,7 +40,7 @@ from bench.report_content.sections.main_columns import (
     find_table_1_columns,
     find_variants,
 )
-from bench.report_content.sections.protocol_results.build import protocol_table
+from bench.report_content.sections.protocol_results.build import build_imported_columns, protocol_table
 from bench.report_content.sections.protocol_results.lookup import find_protocol, find_protocol_column
 from bench.report_content.sections.protocol_results.table import ProtocolTable, keep_named_totals, sort_by_column
 from bench.report_content.sections.report import Report
@@ -155,14 +155,23 @@ def build_run_report(loaded: LoadedResults) -> Report:
 
 def build_full_report(loaded: LoadedResults, options: ReportOptions) -> Report:
     """Build the report for some options, including fidelity and the published results of the protocol."""
+    return add_series_errors(build_table_report(loaded, options))
+
+
+def add_series_errors(report: Report) -> Report:
+    """Return a report with the notes on its missing curves. Finding these reads all windows of every series."""
+    return replace(report, notes=(*report.notes, *make_remarks(*report.results.series_errors)))
+
+
+def build_table_report(loaded: LoadedResults, options: ReportOptions) -> Report:
+    """Build the report behind a paper's tables, which need no notes on curves."""
     for note in (
         *loaded.plugin_notes,
         *describe_changed_directions(loaded.whole, loaded.catalog),
         *list_selection_notes(loaded.whole, options.methods),
     ):
         log_message(f"note: {note}")
-    report = _assemble_report(loaded, options, loaded.plugin_notes)
-    return replace(report, notes=(*report.notes, *make_remarks(*report.results.series_errors)))
+    return _assemble_report(loaded, options, loaded.plugin_notes)
 
 
 def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Sequence[str]) -> Report:
@@ -174,11 +183,13 @@ def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Seq
     all_results = loaded.tabulate(common.sources)
     whole_results = loaded.tabulate(sources) if common.note else all_results
     results = all_results
+    named: list[MetricInfo] = []
     column_titles: dict[str, str] = {}
     if options.metrics:
         folders = [str(store) for store in sources.stores if not (store.path / LISTING_FILE).exists()]  # No bundles
         info, column_titles = select_metrics(all_results.info, protocol, options.metrics, folders)
         results = loaded.tabulate(replace(all_results.sources, info=info))
+        named = [] if info is all_results.info else [*info.metrics]
     reading = VIDEO if drift_metric else options.drift or options.scale or VIDEO
     sort_column = find_protocol_column(protocol, all_results.info, options.sort)
     sort = "" if sort_column else find_sort_name(options.sort, results, reading)
@@ -195,11 +206,12 @@ def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Seq
     notes += make_warnings(*describe_joined_clips(common.sources), in_caption=True)
     notes += make_warnings(*sources.hidden_notes)
     if protocol is not None:
-        added = build_protocol_column(report.drift, protocol, column_titles) if report.drift else {}
+        added = build_imported_columns(protocol, named)
+        added |= build_protocol_column(report.drift, protocol, column_titles) if report.drift else {}
         table = protocol_table(protocol, whole_results, report.rows, column_titles, all_results, added)
         table = keep_named_totals(table, column_titles) if options.metrics else table
         report = _sort_by_column(report, table, sort_column) if sort_column else replace(report, protocol=table)
-        notes += make_warnings(*table.caveats, in_caption=True)
+        notes += table.caveats
     gaps = find_clip_gaps(sources, protocol)
     notes += pair_warnings(describe_clip_gaps(gaps), describe_clip_gaps(gaps, advise=False))
     notes += describe_outdated_scores(results.records)

@@ -13,7 +13,7 @@ from bench.report_content.sections.fidelity_summary import warn_of_uncompared
 from bench.report_content.sections.report import Report
 from bench.report_content.sentences import footnotes
 from bench.report_content.sentences.caveats import warn_about_scores, warn_of_unknown_words
-from bench.report_content.sentences.formulas import cite_formulas, describe_mawe_deviations, explain_formulas
+from bench.report_content.sentences.formulas import cite_formulas, describe_mawe_size, explain_formulas
 from bench.report_content.sentences.notes import Note, make_remarks, make_scope_notes, make_warnings
 from bench.report_content.sentences.phrases import format_metric_list
 from bench.report_content.sentences.scope import describe_toys, describe_truncated_prompts
@@ -42,7 +42,7 @@ def list_notes(report: Report, columns: Sequence[MetricInfo]) -> Iterator[Note]:
         yield Note(unusual_units or citations, is_warning=bool(unusual_units), caption=citations)
 
     excuses = footnotes.explain_excused_degradation(rows, columns)
-    yield from make_remarks(describe_mawe_deviations(columns, records), *excuses, in_caption=True)
+    yield from make_remarks(describe_mawe_size(columns, records), *excuses, in_caption=True)
     if len(report.comparisons):
         yield from make_remarks(footnotes.describe_tests(report.comparisons))
     yield from make_remarks(

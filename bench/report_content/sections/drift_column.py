@@ -40,10 +40,6 @@ class DriftColumn:
     results: Results
     meaning: str
 
-    def explain(self, title: str) -> str:
-        """Return the sentence for the legend of a table that gives the column this title."""
-        return f"{title} ({column_reading(self.info.name)}): {self.meaning}."
-
 
 def find_drift_metric(info: RunInfo, protocol: Protocol | None, options: ReportOptions) -> str:
     """Return the metric that `--drift` names, directly or through a protocol's column. Empty if it names none.

@@ -12,7 +12,7 @@ from bench.analysis.protocols.deviations import DURATION_RTOL
 from bench.analysis.records.imported_lengths import is_nearly_whole
 from bench.analysis.records.selection import select_models
 from bench.analysis.records.sources import Sources
-from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.build import build_table_report
 from bench.report_content.sections.report import Report
 from bench.report_content.sections.report_options import ReportOptions, select_frames
 from bench.report_content.sentences.notes import Note, make_warnings
@@ -44,7 +44,7 @@ def add_shorter_lengths(report: Report, loaded: LoadedResults, options: ReportOp
 
 def _build_block(loaded: LoadedResults, options: ReportOptions) -> Report:
     with muted_messages():  # The tables have notes on the values that a block lacks.
-        block = build_full_report(select_frames(loaded, options), options)
+        block = build_table_report(select_frames(loaded, options), options)
     return replace(block, length=_name_length(block, options))
 
 

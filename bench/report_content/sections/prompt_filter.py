@@ -34,6 +34,11 @@ def select_prompts(loaded: LoadedResults, selection: str | Sequence[str]) -> Loa
     """
     if not selection:
         return loaded
+    if isinstance(selection, str) and (selection.isdecimal() or selection == "all"):
+        raise ConfigError(
+            f"--prompts {selection}: `report` selects prompts by their text, not by a count. Write them into a file, "
+            "one per line, and pass it, as in --prompts prompts.txt. Without the option, it shows all prompts"
+        )
     sources = loaded.stored
     keys = _find_shared(loaded) if selection == SHARED_PROMPTS else _find_listed(sources.records, selection)
     records = tuple(record for record in sources.records if record.prompt_key in keys)
@@ -46,6 +51,13 @@ def select_prompts(loaded: LoadedResults, selection: str | Sequence[str]) -> Loa
     if imported is not None and (keys != all_keys or selection != SHARED_PROMPTS):
         imported = _drop_stated_means(imported, records)
     return _keep_videos(loaded, records, imported)
+
+
+def keep_prompts(loaded: LoadedResults, keys: Collection[str]) -> LoadedResults:
+    """Return the results on the prompts with some keys, like `select_prompts` with their list."""
+    sources = loaded.stored
+    records = [record for record in sources.records if record.prompt_key in keys]
+    return _keep_videos(loaded, records, sources.imported and _drop_stated_means(sources.imported, records))
 
 
 def select_trial(loaded: LoadedResults, prompt_ids: Collection[str]) -> LoadedResults:

@@ -56,6 +56,32 @@ MAX_SCORECARD_COLUMNS = 3
 """A scorecard shows this many metrics, unless the user chooses them."""
 
 
+@dataclass(frozen=True)
+class Category:
+    """One value of a tag, with the report on its prompts."""
+
+    value: str
+    num_prompts: int
+    report: Report
+
+
+@dataclass(frozen=True)
+class Categories:
+    """The blocks of `report --by`.
+
+    Attributes:
+        tag: The name of the tag.
+        blocks: Its values, in natural order.
+        num_untagged: The number of prompts without the tag.
+        has_overlap: Whether a prompt has several values.
+    """
+
+    tag: str
+    blocks: tuple[Category, ...]
+    num_untagged: int
+    has_overlap: bool
+
+
 @dataclass(frozen=True, eq=False)
 class Report:
     """The results table of a run, with its scorecard and notes.
@@ -74,7 +100,8 @@ class Report:
         has_column_order: Whether the user chose the order of the columns.
         title: The heading of the page. Empty for the name of the run.
         ablation: The tests against the user's baseline, or None without one.
-        highlight: The method that the figures emphasize, or empty.
+        categories: The reports on the values of the user's tag, or None without one.
+        highlight: The method that the tables and figures emphasize, or empty.
         questions: The questions that the blind comparison asks about each pair.
         own_columns: The user's columns for the main table and the ablation.
         citations: The BibTeX keys of each model, by method or by the title of a published model.
@@ -106,6 +133,7 @@ class Report:
     has_column_order: bool = False
     title: str = ""
     ablation: Ablation | None = None
+    categories: Categories | None = field(default=None, repr=False)
     highlight: str = ""
     questions: tuple[str, ...] = ()
     own_columns: tuple[OwnColumn, ...] = ()
@@ -140,8 +168,11 @@ class Report:
         return tuple(column for column in self.columns if self.drift and column.name == self.drift.info.name)
 
     def explain_column(self, name: str, title: str) -> str:
-        """Return the legend of a column of this table or of its protocol. Only the drift beside the scores has one."""
-        return self.drift.explain(title) if self.drift and column_reading(name) != VIDEO else ""
+        """Return the legend of a column of this table or of its protocol. Only a drift of `--drift` has one."""
+        reading = column_reading(name)
+        if self.drift and reading != VIDEO:
+            return f"{title}: {self.drift.meaning}."
+        return f"Drift: {DRIFTS[reading].title}." if reading in DRIFTS else ""
 
     @property
     def with_whole_videos(self) -> Report:

@@ -30,6 +30,8 @@ class ReportOptions:
     metrics: str = ""
     columns: Path | None = None
     prompts: str | Sequence[str] = ""
+    by: str = ""
+    tables_only: bool = False
     drift: str = ""
     scale: str = ""
     sort: str = ""

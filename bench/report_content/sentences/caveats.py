@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from bench._system.console import count_noun, join_words
+from bench._system.console import count_noun
 from bench._system.grouping import group_by
 from bench.analysis.broken import (
     HOW_BROKEN_VIDEOS_COUNT,
@@ -17,15 +17,9 @@ from bench.analysis.exclusion_rules.flags import detect_static, is_too_short_to_
 from bench.analysis.exclusion_rules.winners import MAWE_COLUMNS
 from bench.analysis.exclusions import OTHER_FORMATS, Cause, Exclusion, Level
 from bench.analysis.inline_code import without_backticks
-from bench.analysis.metric_names import GUARD_METRICS, MAWE, MAWE_SCRIPT, STILLNESS
+from bench.analysis.metric_names import GUARD_METRICS, STILLNESS
 from bench.analysis.ranking.rows import TableRow
-from bench.analysis.records.mismatches import (
-    FLOW,
-    list_score_settings,
-)
 from bench.analysis.temporal.windows import column_metric
-from bench.analysis.titles import display_title
-from bench.config.profile_sections import Settings
 from bench.config.prompt import Prompt
 from bench.formats.conversions import describe_converted_videos, describe_stretched_videos
 from bench.identity.mixtures import describe_mixed_videos
@@ -34,21 +28,14 @@ from bench.inputs.toy_vocabulary import find_unknown_words
 from bench.report_content.sentences.notes import Note, make_remarks, make_warnings, pair_warnings
 from bench.report_content.sentences.phrases import format_metric_list, format_model_list
 from bench.report_content.sentences.scope import uses_toy_network
+from bench.report_content.sentences.substitutes import describe_substitutes
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.cards import metrics_with_trait
-from metrics.features.hub_models import HUB_PREFIX
-from metrics.flow import DIS_WARNING
 from metrics.motion.moving_stills import count_required_frames
 
 WON_BY_FROZEN_VIDEOS = frozenset(metrics_with_trait("won_by_frozen"))
 """Metrics on which a frozen video scores well, on any scale."""
-
-RAFT = "raft_large"
-"""The optical flow model behind published scores."""
-
-RAFT_METRICS = metrics_with_trait("published_with_raft")
-"""The metrics that papers compute with `RAFT`."""
 
 
 class _Obstacle(NamedTuple):
@@ -111,11 +98,7 @@ def warn_about_scores(
     yield from _warn_of_skipped_checks(models, columns, finished)
     yield from _advise_on_openings(models)
 
-    if not any(row.is_toy for row in models):
-        has_mawe = any(column.name == MAWE for column in columns)  # `mawe_script` has the same flow.
-        for column in [column for column in columns if column.name != MAWE_SCRIPT or not has_mawe]:
-            settings = list_score_settings(_select_scored(finished, column), column_metric(column.name))
-            yield from make_warnings(*_describe_substitute_models(column, settings), in_caption=True)
+    yield from make_warnings(*describe_substitutes(columns, finished), in_caption=True)
 
 
 def _select_scored(records: Sequence[Record], column: MetricInfo) -> list[Record]:
@@ -185,37 +168,6 @@ def _name_owners(models: Sequence[TableRow], methods: Collection[str]) -> str:
     """Return a phrase such as " of A and B", or "" if `methods` has all models."""
     titles = [row.title for row in models if row.method in methods]
     return f" of {format_model_list(titles)}" if len(titles) < len(models) else ""
-
-
-def _describe_substitute_models(column: MetricInfo, settings: Sequence[Settings]) -> Iterator[str]:
-    """Yield a warning if a metric was computed with a different model than in papers, which changes its values."""
-    metric = column_metric(column.name)
-    other_flows = [flow for flow in _list_values(settings, FLOW) if flow != RAFT]
-    if metric in RAFT_METRICS and other_flows:
-        used = join_words([_name_flow(flow) for flow in other_flows])
-        warning = f"{display_title(column)} uses {used}; papers use {RAFT}."
-        if "dis" in other_flows:
-            warning += f" {DIS_WARNING}."
-        yield warning
-
-    other_weights = _list_values(settings, "flow_weights", prefix="sha256:")
-    if other_weights:
-        yield f"{display_title(column)} uses RAFT weights that are not the paper's ({join_words(other_weights)})."
-
-    if metric == "clip" and (hub_models := _list_values(settings, "model", prefix=HUB_PREFIX)):
-        yield f"{column.title} uses {join_words(hub_models)}; papers use OpenAI's CLIP."
-
-
-def _list_values(settings: Sequence[Settings], name: str, prefix: str = "") -> list[str]:
-    """Return the distinct values of one setting that start with `prefix`, in alphabetical order."""
-    values = {str(entry[name]) for entry in settings if name in entry}
-    return sorted(value for value in values if value.startswith(prefix))
-
-
-def _name_flow(flow: str) -> str:
-    if flow == "mini":
-        return "the toy optical flow model"
-    return f"the optical flow method {flow}"
 
 
 def _describe_uncompared_rows(models: Sequence[TableRow]) -> Iterator[_Obstacle]:

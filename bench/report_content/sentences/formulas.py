@@ -1,7 +1,6 @@
 """Name the formula of a column whose name has several meanings in papers: MAWE, and the dynamic degree."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from bench._system.console import join_words, pluralize
 from bench.analysis.metric_names import MAWE, MAWE_SCRIPT
@@ -17,9 +16,6 @@ CITATIONS = {
     **dict.fromkeys((MAWE_SCRIPT, "mawe_fast"), "the StreamingT2V authors' script"),
 }
 """The source of each metric's formula, for a caption in the user's paper, which has an appendix of its own."""
-
-FLOW_NAMES = {"raft_large": "RAFT", "raft_small": "RAFT-small", "dis": "DIS", "mini": "a toy network"}
-"""The names of the optical flow estimators in a paper, by the value of the setting `flow`."""
 
 
 def explain_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
@@ -41,27 +37,20 @@ def cite_formulas(columns: Sequence[MetricInfo], records: Sequence[Record]) -> s
     return " ".join(filter(None, [*citations, explain_formulas(columns, records)]))
 
 
-def describe_mawe_deviations(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
-    """Return a sentence for a paper if MAWE has another optical flow or frame size than StreamingT2V's, or else ""."""
+def describe_mawe_size(columns: Sequence[MetricInfo], records: Sequence[Record]) -> str:
+    """Return a sentence for a paper if MAWE has another frame size than StreamingT2V's, or else ""."""
     titles = [column.title for column in columns if column_metric(column.name) in (MAWE, MAWE_SCRIPT)]
     scores = [record.scores[MAWE] for record in records if MAWE in record.scores]
-    setups = {_describe_setup(score.settings) for score in scores if score.status == "ok"}
-    published = _describe_setup({})
-    if not titles or setups <= {published}:
+    sizes = {score.settings.get("size", Mawe.size) for score in scores if score.status == "ok"}
+    if not titles or sizes <= {Mawe.size}:
         return ""
-    used = join_words(sorted(setups), "or")
-    subject = f"{join_words(titles)} {pluralize(len(titles), 'uses', 'use')}"
-    return f"{subject} optical flow from {used}; the StreamingT2V paper uses {published}."
+    used = join_words(sorted(map(_describe_size, sizes)), "or")
+    subject = f"{join_words(titles)} {pluralize(len(titles), 'is', 'are')}"
+    return f"{subject} computed at {used}; the StreamingT2V paper uses {_describe_size(Mawe.size)}."
 
 
-def _describe_setup(settings: Mapping[str, Any]) -> str:
-    """Return a phrase such as "DIS at 256 × 256 pixels". The defaults are those of the authors' script."""
-    flow = str(settings.get("flow", Mawe.flow))
-    name = FLOW_NAMES.get(flow, flow)
-    if str(settings.get("flow_weights", "")).startswith("sha256:"):
-        name += " with other weights"
-    size = settings.get("size", Mawe.size)
-    return f"{name} at {size} × {size} pixels" if size else f"{name} at the videos' own resolution"
+def _describe_size(size: object) -> str:
+    return f"{size} × {size} pixels" if size else "the videos' own resolution"
 
 
 def _has_scores(column: MetricInfo, records: Sequence[Record]) -> bool:

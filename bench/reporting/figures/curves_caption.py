@@ -6,6 +6,7 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.metric_names import MAWE
+from bench.analysis.temporal.survival_times import read_record_stability
 from bench.report_content.sections.report import Report
 from bench.report_content.sections.stability_curves import WindowCurves, find_shared_seconds
 from bench.report_content.sentences.caveats import warn_of_unknown_words
@@ -13,6 +14,7 @@ from bench.report_content.sentences.formulas import cite_formulas
 from bench.report_content.sentences.scope import describe_prompt_count, describe_toys
 from bench.report_content.sentences.signs import DOUBTFUL_START_LEGEND, LEGEND, OWN_START
 from bench.report_content.sentences.unfinished import describe_unfinished
+from bench.reporting.figures.frames_over_time import VideoCurves
 from bench.reporting.figures.style import MAX_INTERVALS, shows_interval
 from bench.reporting.renderers.tex_source import escape_latex
 from bench.reporting.tables.formatting import explain_unranked
@@ -83,6 +85,19 @@ def _list_shared_sentences(report: Report, metrics: Sequence[MetricInfo], points
     return list(filter(None, sentences))
 
 
-def format_caption_comment(caption: str) -> str:
-    """Return the caption of the curves as a comment for the LaTeX file of their table."""
-    return f"% Caption for curves.pdf and curves-column.pdf:\n% {escape_latex(caption)}\n"
+def write_over_time_caption(report: Report, curves: VideoCurves) -> str:
+    """Return the caption of `over-time.pdf`, given the report as it is arranged for figures."""
+    sentences = [
+        "Frames of one video per model for the same prompt, each centered on its time.",
+        f"Below: {curves.metric.title} of these videos in sliding windows.",
+    ]
+    if any(stability and stability.onset is not None for stability in map(read_record_stability, curves.videos)):
+        sentences.append("An arrowhead marks a video's first failure, as found by the automatic checks.")
+    rows = [row for row in report.rows if row.method in {video.method for video in curves.videos}]
+    sentences += [report.shortening_note, describe_toys(rows, [curves.metric], curves.videos)]
+    return " ".join(filter(None, sentences))
+
+
+def format_caption_comment(caption: str, files: str = "curves.pdf and curves-column.pdf") -> str:
+    """Return the caption of a figure as a comment for the LaTeX file of its table."""
+    return f"% Caption for {files}:\n% {escape_latex(caption)}\n"

@@ -11,6 +11,7 @@ import numpy as np
 
 from bench._system.console import to_one_line
 from bench.analysis.records.selection import list_selected_names
+from bench.analysis.results import Results
 from bench.analysis.temporal.survival_times import read_record_stability
 from bench.analysis.titles import with_display_title
 from bench.config.prompt import Prompt
@@ -84,10 +85,14 @@ def omit_trivial_baselines(report: Report, videos: Sequence[Record], methods: st
 
 def select_video_curves(report: Report, videos: Sequence[Record]) -> VideoCurves | None:
     """Return the curves of the first metric that has one for these videos, as below the page's players."""
-    keys = {video.key for video in videos}
-    lengths = {index: record.num_frames for index, record in enumerate(report.results.records) if record.key in keys}
-    scores = report.results.scores
-    windows = scores[(scores["reading"] == "sliding") & scores["video"].isin(lengths)]
+    if not videos:
+        return None
+    whole = report.results
+    sources = whole.sources.with_videos({video.key for video in videos})  # The windows of all videos would take long.
+    results = Results(sources, whole.classes, whole.method_infos, exclusions=whole.exclusions)
+    lengths = dict(enumerate(record.num_frames for record in results.records))
+    scores = results.scores_with(["sliding"])
+    windows = scores[scores["reading"] == "sliding"]
     windows = windows[windows["stop"] <= windows["video"].map(lengths)].sort_values("start")
     by_metric = group_curves(report, windows.assign(mean=windows["measured"], low=np.nan, high=np.nan))
     for name, metric in report.by_name.items():

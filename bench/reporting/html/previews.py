@@ -200,7 +200,7 @@ def find_earlier_preview(sources: Sources, record: Record, folder: ReportFolder)
         return path
     store, stored = sources.places[record.key]
     is_only_copy = stored.joined_from or (not store.is_remote and not store.has_video_file(stored))
-    return path if is_only_copy and not list_report_files(path.parents[1]) else None
+    return path if is_only_copy and "index.html" not in list_report_files(path.parents[1]) else None
 
 
 def _write_preview(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:

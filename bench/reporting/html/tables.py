@@ -40,7 +40,7 @@ def build_page_tables(report: Report, with_failures: Collection[str] = ()) -> di
             ]
             warned.update(table.warnings)
             remarked.update(table.remarks)
-            tables[index] = replace(table, notes=notes)
+            tables[index] = replace(table, notes=notes, highlight=report.highlight or None)
     return parts
 
 

@@ -92,7 +92,7 @@ def tabulate_results(report: Report) -> pd.DataFrame:
     `METRIC_compared` is false if the score is not comparable with those of the other models. `METRIC_own_mean` is the
     mean without the shared first chunk, and `METRIC_own_n` is the number of videos in that mean.
     """
-    own_summaries = index_summaries(report.summary, ["own"])
+    own_summaries = index_summaries(report.results.summary_with(["own"]), ["own"])
     lines = []
     for row in report.rows:
         line = {name: getattr(row, name) for name in (*MODEL_COLUMNS, *STATUS_COLUMNS)}
@@ -143,7 +143,7 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
     A protocol's totals come last.
     """
     info = report.info
-    own_summaries = index_summaries(report.summary, ["own"])
+    own_summaries = index_summaries(report.results.summary_with(["own"]), ["own"])
     lines = []
     total_lines = []
     for row in report.rows:

@@ -30,7 +30,7 @@ def _convert(table: Table) -> TexTable:
     names, *columns = table.columns
     groups = []
     for heading, rows in table.groups.items():
-        groups.append((heading, [line for row in rows for line in _list_lines(row, table.columns)]))
+        groups.append((heading, [line for row in rows for line in _list_lines(row, table)]))
 
     sentences = divide_sentences(table)
     return TexTable(
@@ -72,8 +72,9 @@ def _typeset(text: str) -> str:
     return escape_latex(re.sub(r"(?<![^\s\[])-(?=\d)", "−", text))
 
 
-def _list_lines(row: Row, columns: Sequence[Column]) -> Iterator[TexRow]:
-    yield list(map(_format_cell, row.cells, columns, strict=True))
+def _list_lines(row: Row, table: Table) -> Iterator[TexRow]:
+    name, *cells = map(_format_cell, row.cells, table.columns, strict=True)
+    yield [rf"\textbf{{{name}}}" if row.key == table.highlight else name, *cells]
 
     details = zip_longest(*(cell.details for cell in row.cells), fillvalue="")
     for texts in ([cell.interval for cell in row.cells], *details):

@@ -54,7 +54,8 @@ def _list_lines(table: Table) -> Iterable[str]:
         if heading:
             yield f"| *{escape_markdown(heading)}* |" + " |" * (len(table.columns) - 1)
         for row in rows:
-            yield _join(map(_format_cell, row.cells, table.columns, strict=True))
+            name, *cells = map(_format_cell, row.cells, table.columns, strict=True)
+            yield _join([f"**{name}**" if row.key == table.highlight else name, *cells])
 
 
 def _join(cells: Iterable[str]) -> str:

@@ -146,7 +146,7 @@ def _introduce_drifts(report: Report, metrics: Sequence[MetricInfo]) -> Iterator
     )
     if report.table_1 is not None:
         yield (
-            "Table 1's CLIP drift starts after any shared first chunk, and uses the "
+            "Table 1's CLIP trend starts after any shared first chunk, and uses the "
             f"{report.table_1.drift_windows or 'windows'} of `curves-over-time.csv`. It leaves out a drop right after "
             "that chunk, so even its sign can differ."
         )

@@ -6,11 +6,12 @@ from dataclasses import replace
 from bench._system.console import pluralize
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.titles import display_unit
-from bench.report_content.sections.lengths import merge_notes, merge_sentences
+from bench.report_content.sections.lengths import merge_sentences
 from bench.report_content.sections.report import Report
 from bench.report_content.sentences.detector import find_detector_accuracies
 from bench.report_content.sentences.notes import make_remarks, make_scope_notes, order_notes
 from bench.report_content.sentences.outcomes import count_first_failures
+from bench.reporting.tables.blocks import stack_blocks
 from bench.reporting.tables.display import arrange_for_display, label_toy_models, select_scored_columns
 from bench.reporting.tables.mean_scores import (
     describe_sample,
@@ -21,7 +22,7 @@ from bench.reporting.tables.mean_scores import (
 from bench.reporting.tables.own_column_cells import add_own_columns
 from bench.reporting.tables.review_table import describe_review
 from bench.reporting.tables.scorecard_table import add_motion, format_times
-from bench.reporting.tables.table import MISSING, Cell, Column, Table
+from bench.reporting.tables.table import Cell, Column, Table
 from metrics.api import MetricInfo
 from metrics.motion.motion_amplitude import MotionAmplitude
 from metrics.vbench.dynamic_degree import DynamicDegree
@@ -36,7 +37,7 @@ FULL_UNITS = (DynamicDegree.info.unit, MotionAmplitude.info.unit)
 def build_paper_table(report: Report) -> Table:
     """Return `paper-table.tex`: the ranked or chosen metrics, any blind review, the motion and the main failure."""
     blocks = {length: _build_block(label_toy_models(block)) for length, block in report.blocks.items()}
-    return add_own_columns(_stack_blocks(blocks) if report.shorter else blocks[report.length], report)
+    return add_own_columns(_stack_lengths(blocks) if report.shorter else blocks[report.length], report)
 
 
 def _build_block(report: Report) -> Table:
@@ -89,40 +90,11 @@ def _name_detectors(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
     return [f"degradation {pluralize(len(detectors), 'detector')}: {'; '.join(detectors)}"] if detectors else []
 
 
-def _stack_blocks(blocks: Mapping[str, Table]) -> Table:
+def _stack_lengths(blocks: Mapping[str, Table]) -> Table:
     """Return one table with the rows of each length below its heading. `blocks` ends with the longest."""
-    longest_first = list(blocks.values())[::-1]
-    keys = list(dict.fromkeys(key for block in longest_first for key in _identify_columns(block)))
-    groups = {}
-    for length, block in blocks.items():
-        for heading, rows in block.groups.items():
-            by_key = [dict(zip(_identify_columns(block), row.cells, strict=True)) for row in rows]
-            groups[f"{length}: {heading}" if heading else length] = [
-                replace(row, cells=[cells.get(key, MISSING) for key in keys])
-                for row, cells in zip(rows, by_key, strict=True)
-            ]
-
+    table = stack_blocks(blocks, model=[*blocks.values()][-1])
     captions = merge_sentences({length: [block.caption] for length, block in blocks.items()})
     captions.append("Each block scores the beginning of the same videos, and has its own marks.")
-    if any(len(block.columns) < len(keys) for block in longest_first):
+    if any(len(block.columns) < len(table.columns) for block in blocks.values()):
         captions.append("A dash: the score cannot be derived for that length.")
-    signs = {}
-    for sign in longest_first[0].signs:
-        explanations = {
-            length: [block.signs[sign]] if sign in block.used_signs else [] for length, block in blocks.items()
-        }
-        signs[sign] = " ".join(merge_sentences(explanations))
-    return replace(
-        longest_first[0],
-        columns=[column for column, _ in keys],
-        groups=groups,
-        caption=" ".join(captions),
-        notes=merge_notes({length: block.notes for length, block in blocks.items()}),
-        marked="mean of the competing models",
-        signs=signs,
-    )
-
-
-def _identify_columns(table: Table) -> list[tuple[Column, int]]:
-    """Return each column with the number of earlier columns that look the same."""
-    return [(column, table.columns[:index].count(column)) for index, column in enumerate(table.columns)]
+    return replace(table, caption=" ".join(captions), marked="mean of the competing models")

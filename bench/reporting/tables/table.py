@@ -122,6 +122,7 @@ class Table:
         notes: The warnings and remarks on its rows and columns.
         marked: The words that follow "Best" in the legend. They are not escaped.
         signs: More specific explanations of some signs than those of `LEGEND`.
+        highlight: The key of the rows that are set apart, or None. A terminal does not show it.
     """
 
     name: str
@@ -135,6 +136,7 @@ class Table:
     signs: Mapping[str, str] = field(default_factory=dict)
     status: str = ""
     significance: str = ""
+    highlight: str | None = None
 
     @property
     def rows(self) -> list[Row]:

@@ -1,38 +1,46 @@
-"""StreamingT2V's Table 1: MAWE, SCuts and CLIP. On the screen and the page, the drift and a finding follow them."""
+"""StreamingT2V's Table 1: MAWE, SCuts and CLIP. On the screen and the page, the trend and a finding follow them."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from bench.analysis.exclusions import STATIC_ROWS
+from bench.analysis.temporal.windows import column_metric
 from bench.report_content.scorecard.verdict import describe_scope
 from bench.report_content.sections.report import Report
-from bench.report_content.sections.stability_curves import find_shared_seconds
+from bench.report_content.sections.stability_curves import DRIFT_METRIC, find_shared_seconds
 from bench.report_content.sections.table_1_content import Table1Analysis
 from bench.report_content.sentences.notes import make_remarks, order_notes
 from bench.report_content.sentences.phrases import format_range
 from bench.report_content.sentences.signs import LEGEND, UNRANKED_SIGN
 from bench.report_content.sentences.unfinished import describe_unfinished
-from bench.reporting.tables.display import label_toy_models
+from bench.reporting.tables.display import label_toy_models, select_scored_columns
 from bench.reporting.tables.drift_cells import format_drift, scale_curves
 from bench.reporting.tables.mean_scores import describe_sample, tabulate_means
 from bench.reporting.tables.own_column_cells import add_own_columns
 from bench.reporting.tables.scorecard_table import FINDING_COLUMN
 from bench.reporting.tables.table import Cell, Column, Table
+from metrics.api import MetricInfo
 
-DRIFT_TITLE = "CLIP drift"
+TREND_TITLE = "CLIP trend"
+"""The title of the signed change of CLIP. A "drift" is a column of `--drift`, which has other windows."""
 
 
 def build_table_1(report: Report, *, detailed: bool = False, linked: Collection[str] = ()) -> Table:
     """Return Table 1 for the screen or, if `detailed`, for the page. The findings of the `linked` methods are links."""
-    table = _add_drifts(_tabulate(report, detailed=detailed), report)
+    table = _add_drifts(_tabulate(report, _list_columns(report), detailed=detailed), report)
     return _add_findings(replace(table, notes=order_notes([*table.notes, *report.scorecard.notes])), report, linked)
 
 
 def build_paper_table_1(report: Report) -> Table:
-    """Return Table 1 for `table1.tex` and `table1.md`. Toy models are labeled, because the files get shared."""
+    """Return Table 1 for `table1.tex` and `table1.md`. Toy models are labeled, because the files get shared.
+
+    Any further columns that `--metrics` names follow the paper's three.
+    """
+    named = select_scored_columns(report) if report.has_column_order else ()
+    table = _tabulate(label_toy_models(report), _list_columns(report, named))
     frames = [record.num_frames for record in report.results.records if record.status == "ok"]
     length = f"{format_range(str(min(frames)), str(max(frames)))} frames"
-    return replace(_tabulate(label_toy_models(report)), caption=describe_sample(report, length))
+    return replace(table, caption=describe_sample(report, length))
 
 
 def _get_analysis(report: Report) -> Table1Analysis:
@@ -40,9 +48,14 @@ def _get_analysis(report: Report) -> Table1Analysis:
     return report.table_1
 
 
-def _tabulate(report: Report, *, detailed: bool = False) -> Table:
+def _list_columns(report: Report, further: Sequence[MetricInfo] = ()) -> list[MetricInfo]:
+    columns = (*_get_analysis(report).columns, *further, *report.drift_columns)
+    return list({column.name: column for column in columns}.values())
+
+
+def _tabulate(report: Report, columns: Sequence[MetricInfo], *, detailed: bool = False) -> Table:
     analysis = _get_analysis(report)
-    table = tabulate_means(report, (*analysis.columns, *report.drift_columns), detailed=detailed, is_table_1=True)
+    table = tabulate_means(report, columns, detailed=detailed, is_table_1=True)
     toys = "toy models, " if any(row.is_toy and row.ok for row in report.rows) else ""
     table = replace(
         table,
@@ -56,18 +69,18 @@ def _tabulate(report: Report, *, detailed: bool = False) -> Table:
 
 
 def _add_drifts(table: Table, report: Report) -> Table:
-    if any(column.title == DRIFT_TITLE for column in report.drift_columns):  # The user has chosen its definition.
+    if any(column_metric(column.name) == DRIFT_METRIC for column in report.drift_columns):  # The user has chosen one.
         return table
     analysis = _get_analysis(report)
     drifts = analysis.curves.drifts
     heights = scale_curves(drifts)
     start = " generated one" if find_shared_seconds(report.results) else ""
-    legend = f"{DRIFT_TITLE}: the last of a video's {analysis.drift_windows} minus the first{start}."
+    legend = f"{TREND_TITLE}: the last of a video's {analysis.drift_windows} minus the first{start}."
     cells = {
         method: Cell(format_drift(curve), value=curve[-1] - curve[0], curve=tuple(heights[method]))
         for method, curve in drifts.items()
     }
-    return table.add_column(Column(DRIFT_TITLE, legend=legend), cells)
+    return table.add_column(Column(TREND_TITLE, legend=legend), cells)
 
 
 def _add_findings(table: Table, report: Report, linked: Collection[str]) -> Table:

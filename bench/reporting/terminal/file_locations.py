@@ -6,7 +6,7 @@ from pathlib import Path
 from rich.cells import cell_len
 
 from bench._system.console import join_words
-from bench.reporting.paper_files import TABLE_1_FILE, list_paper_files
+from bench.reporting.paper_files import CATEGORY_PREFIX, TABLE_1_FILE, list_paper_files
 from bench.reporting.terminal.screen import Screen
 
 PAGE_FILE = "index.html"
@@ -32,6 +32,8 @@ def format_paths(page: str, files: Collection[str], bundle: Path | None, screen:
         return screen.wrap(f"For a paper, take {paper_files} from the report's folder. {open_page}")
 
     names = {label: name for label, name in TABLE_1_FILES.items() if name in files}
+    if by_tag := [name for name in list_paper_files(files) if name.startswith(CATEGORY_PREFIX)]:
+        names["Categories"] = by_tag[0]
     folder = page.removesuffix(PAGE_FILE)
     paths = {"Page": page} | {label: folder + name for label, name in names.items()}
     label_width = max(map(len, paths)) + len(":")

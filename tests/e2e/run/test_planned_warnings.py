@@ -46,7 +46,7 @@ def store_as_earlier_release():
     ("options", "warning"),
     [
         ("--profile longlive-interactive", "LongLive 1.0 1.3B, each: cannot switch prompts"),
-        ("--set metrics.mawe.flow=dis", "papers use raft_large"),
+        ("--set metrics.mawe.flow=dis", "papers use RAFT"),
         ("--frames 4090", "at most 4089 frames"),
     ],
 )

@@ -162,9 +162,7 @@ def test_with_a_question_the_comparison_has_only_the_pairs_of_the_highlighted_mo
     folder = write_report(store, options=options).parent
     assert [len(group) for group in read_archive(folder / COMPARISON_ARCHIVE)[1]["groups"]] == [3, 3]
 
-    monkeypatch.delattr(
-        "bench.reporting.interchange.blind_videos.encode_preview"
-    )  # A new question needs no encoding.
+    monkeypatch.delattr("bench.reporting.interchange.blind_videos.encode_preview")  # A new question needs no encoding.
     write_report(store, options=replace(options, questions=("Motion </script>", " motion  </script>")))
     files, data = read_archive(folder / COMPARISON_ARCHIVE)
     assert data["questions"] == ["Motion </script>"]

@@ -11,8 +11,11 @@ from bench.analysis.protocols.deviations import find_deviations
 from bench.analysis.protocols.published_table_1 import is_table_1
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.results import Results
+from bench.analysis.titles import display_title
 from bench.config.protocol import Column, Protocol, VideoRequirements
 from bench.inputs.known_lists import load_known_lists
+from bench.inputs.result_files.imports import is_imported_column
+from bench.inputs.result_files.reader import MAX_RATING, get_video_scale
 from bench.report_content.sections.protocol_results.mixed_suites import describe_other_suite
 from bench.report_content.sections.protocol_results.ranking import RankedValues, rank_protocol
 from bench.report_content.sections.protocol_results.table import ProtocolRow, ProtocolTable
@@ -25,6 +28,8 @@ from bench.report_content.sections.protocol_results.values import (
 from bench.report_content.sections.protocol_results.video_counts import count_file_names, count_videos
 from bench.store.records import Record
 from metrics.aggregation.totals import totals
+from metrics.api import MetricInfo
+from metrics.vbench.dimensions import DIMENSIONS
 
 
 def protocol_table(
@@ -81,6 +86,18 @@ def protocol_table(
         has_chosen_columns=bool(column_titles),
         has_videos=results.sources.has_videos,
     )
+
+
+def build_imported_columns(protocol: Protocol, metrics: Sequence[MetricInfo]) -> dict[str, Column]:
+    """Return a column on the protocol's scale for each imported one of these metrics that the protocol lacks."""
+    present = {*protocol.columns, *(column.metric for column in protocol.columns.values())}
+    columns = {}
+    for metric in metrics:
+        if is_imported_column(metric) and metric.name not in present and not is_table_1(protocol):
+            is_scaled = metric.name in DIMENSIONS and protocol.full != MAX_RATING
+            times = protocol.full / get_video_scale(metric.name) if is_scaled else 1.0
+            columns[metric.name] = Column(display_title(metric), metric.name, times=times)
+    return columns
 
 
 def _select_rows(rows: Sequence[TableRow], *, has_videos: bool) -> list[TableRow]:

@@ -12,6 +12,7 @@ from bench.report_content.sections.protocol_results.values import (
     ModelValues,
 )
 from bench.report_content.sections.protocol_results.video_counts import VideoCount
+from bench.report_content.sentences.notes import Note
 
 MEASURED = "measured"
 """The `source` of models that were measured in this run."""
@@ -73,8 +74,8 @@ class ProtocolTable:
     has_videos: bool = True
 
     @property
-    def caveats(self) -> tuple[str, ...]:
-        """A sentence on how the measured models deviate from the protocol. Empty if they do not."""
+    def caveats(self) -> tuple[Note, ...]:
+        """A warning if the measured models deviate from the protocol. A caption omits the settings' identifiers."""
         if not self.deviations:
             return ()
         first, *others = self.deviations
@@ -82,7 +83,9 @@ class ProtocolTable:
         verdict = (
             "Not comparable with the published results of" if self.protocol.published else "Differs from the protocol"
         )
-        return (f"{verdict} {self.protocol.title}: {first}{suffix}.",)
+        subject = f"{verdict} {self.protocol.title}"
+        caption = f"{subject} ({count_noun(len(self.deviations), 'deviation')})."
+        return (Note(f"{subject}: {first}{suffix}.", is_warning=True, caption=caption),)
 
     @property
     def lines(self) -> list[ProtocolRow]:

@@ -41,7 +41,7 @@ def _warn(report: Report) -> Iterator[Note]:
         yield from make_warnings(UNCHECKED_VIDEOS)
     for note in report.notes:
         if note.is_warning and not note.metrics:  # The table's own caption counts its deviations.
-            yield replace(note, caption="") if note.text in table.caveats else note
+            yield replace(note, caption="") if note in table.caveats else note
     titles = {row.method: row.title for row in table.rows}
     yield from make_warnings(describe_sums(titles, sources.imported.sums if sources.imported else ()))
 

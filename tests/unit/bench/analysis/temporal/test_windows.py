@@ -53,7 +53,7 @@ def test_seam_profile_averages_each_seam_over_videos() -> None:
 @pytest.mark.slow
 def test_a_drift_report_keeps_the_curves_of_its_metrics(store: Store, tmp_path: Path) -> None:
     text = write_report(store, folder=tmp_path, options=ReportOptions(drift="start_end_15")).read_text()
-    assert "Wobble, start_end_15" in text
+    assert "Wobble drift" in text
     assert "# Drift" in (tmp_path / "drift.md").read_text()
     assert (tmp_path / "figures" / "curve-wobble.pdf").is_file()
     with pytest.raises(ConfigError, match="Use only one of them"):

@@ -54,7 +54,7 @@ def test_the_main_table_and_the_ablation_have_it_even_without_its_metric(loaded,
     for table in (*list_summary_tables(report, details=False), build_paper_table(report)):
         assert [column.title for column in table.columns].count("CLIP drift") == 1
         assert table.get_cell("ours", "CLIP drift").mark == "best"
-        assert any("std_2s" in sentence for sentence in table.legend)
+        assert "CLIP drift: standard deviation of 2 s windows (n)." in table.legend
     tests = build_ablation(report, ReportOptions(baseline="base", metrics=metrics)).comparisons.set_index("metric")
     assert tests.loc["clip@std_2s", "difference"] == pytest.approx(-0.2 * 100 * 10 / 39, rel=1e-3)
 

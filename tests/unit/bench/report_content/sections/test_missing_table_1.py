@@ -58,6 +58,7 @@ def test_the_printed_command_gives_table_1_and_keeps_the_scores(workdir, run_com
     run_command(*shlex.split(command))
     assert "no Table 1" not in run_command(*report).err
     table = (workdir / "paper" / "table1.tex").read_text(encoding="utf-8")
-    assert "optical flow from DIS at the videos' own resolution" in table
+    assert "optical flow from DIS" in table
+    assert "computed at the videos' own resolution" in table
     (after,) = gather([open_store("my scores")]).records
     assert replace(after.scores["mawe"], profile="") == replace(before.scores["mawe"], profile="")

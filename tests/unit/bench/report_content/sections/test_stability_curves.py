@@ -181,7 +181,7 @@ def test_the_shared_first_chunk_is_a_window_of_its_own_and_no_part_of_the_drift(
     assert clip["last"] - clip["first"] == pytest.approx((50 - 90) * 16 / 50)
     text = format_drift_markdown(report)
     assert "includes any shared first chunk" in text
-    assert "Table 1's CLIP drift starts after any shared first chunk" in text
+    assert "Table 1's CLIP trend starts after any shared first chunk" in text
 
 
 @pytest.mark.slow

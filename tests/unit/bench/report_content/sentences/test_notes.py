@@ -67,7 +67,7 @@ def test_every_table_names_a_nonstandard_flow_estimator(flow: str) -> None:
     ]
     data = make_report(data.info, records)
     for text in (format_summary(data), format_scores_markdown(data), format_scores_latex(data)):
-        assert ("MAWE uses the optical flow" in text) == (flow == "dis")
+        assert ("MAWE uses optical flow from DIS; papers use RAFT." in text) == (flow == "dis")
 
 
 def test_equal_models_on_many_prompts_get_no_sample_size_warning() -> None:
@@ -130,7 +130,7 @@ TOY_PROMPTS = ("a red circle", "a red square")
         ({"model": "ViT-B-32-quickgelu", "weights": ""}, ""),
         (
             {"model": "hub:google/siglip-base-patch16-224", "weights": ""},
-            "CLIP uses hub:google/siglip-base-patch16-224",
+            "CLIP uses google/siglip-base-patch16-224",
         ),
     ],
 )
