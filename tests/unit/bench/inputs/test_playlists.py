@@ -43,6 +43,37 @@ def test_every_way_to_name_the_segments_gets_the_same_advice(argument):
     assert "ffmpeg -i ours/0.m3u8 -an -c copy ours-joined/0.mp4" in read_advice(argument).replace("\\", "/")
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_playlist_that_ffmpeg_cannot_read_is_bypassed(encoding):
+    write_playlist(write_segments("ours"))
+    Path("ours/0.m3u8").write_text(Path("ours/0.m3u8").read_text(), encoding)
+    assert "concat:" in read_advice("ours")
+
+
+def test_dropped_segments_are_found_by_the_number_that_counts():
+    segments = [part.rename(f"ours/seg-{index}-v1.ts") for index, part in enumerate(write_segments("ours"))]
+    write_playlist(segments, first=2)
+    assert "|".join(map(str, segments)) in read_advice("ours")
+
+
+def test_each_stream_keeps_its_folders_name():
+    for folder in ("runs/a/fox", "runs/a/owl", "runs/b/fox"):
+        write_playlist(write_segments(folder))
+    targets = [line.split()[-1] for line in read_advice("runs").replace("\\", "/").splitlines() if "ffmpeg" in line]
+    assert targets == ["runs-joined/a/fox.mp4", "runs-joined/a/owl.mp4", "runs-joined/b/fox.mp4"]
+
+
+def test_several_bit_rates_and_the_sound_are_one_video():
+    for folder in ("audio", "high", "low"):
+        write_playlist(write_segments(f"ours/{folder}"))
+    Path("ours/fox.m3u8").write_text(
+        '#EXTM3U\n#EXT-X-MEDIA:TYPE=AUDIO,URI="audio/0.m3u8"\n'
+        "#EXT-X-STREAM-INF:BANDWIDTH=900\nlow/0.m3u8\n#EXT-X-STREAM-INF:BANDWIDTH=2000,CODECS=x\nhigh/0.m3u8\n"
+    )
+    _, command = read_advice("ours").replace("\\", "/").splitlines()
+    assert command.strip() == "ffmpeg -i ours/high/0.m3u8 -an -c copy ours-joined/fox.mp4"
+
+
 def test_a_manifest_cannot_list_segments():
     write_playlist(write_segments("ours"))
     Path("videos.csv").write_text("path,method\nours/part0.ts,ours\nours/part1.ts,ours\n")
