@@ -12,7 +12,7 @@ from av.format import Flags
 from av.stream import Disposition
 
 from metrics.decoding.color import RgbConverter
-from metrics.decoding.joins import FrameClock, is_standard_rate, mark_false_alarms, measure_joined_rate
+from metrics.decoding.joins import FrameClock, has_tiny_gaps, is_standard_rate, mark_false_alarms, measure_joined_rate
 from metrics.decoding.orientation import make_upright
 from metrics.decoding.source_checks import (
     DEFAULT_FPS,
@@ -164,7 +164,7 @@ def read_packet_times(path: Path) -> PacketTimes:
             for group in groups
             for stamp in sorted(group)
         ]
-    return PacketTimes([time - times[0] for time in times], clock.has_joins or has_false_alarms)
+    return PacketTimes([time - times[0] for time in times], clock.has_joins or has_false_alarms or has_tiny_gaps(times))
 
 
 def has_transparent_first_frame(path: Path) -> bool:

@@ -21,6 +21,9 @@ from typing import Any
 STEP_TOLERANCE = 0.0015
 """Seconds by which two equal intervals between frames may differ. Matroska rounds timestamps to milliseconds."""
 
+EXACT_TOLERANCE = 0.0002
+"""The same for timestamps that are not rounded to milliseconds."""
+
 MAX_GAP_SECONDS, MAX_GAP_FRACTION = 0.15, 0.15
 """The longest gap at a join, also relative to its chunk. AAC's delay and padding take up to 0.128 s, at 16 kHz."""
 
@@ -54,6 +57,7 @@ class FrameClock:
         self._previous: float | None = None
         self._period = 0.0
         self._steady_steps = 0
+        self._jitter = 0.0
 
     def advance(self, seconds: float, *, is_keyframe: bool) -> float:
         """Return the corrected time of the next frame in display order."""
@@ -66,11 +70,12 @@ class FrameClock:
         correction, self._unconfirmed_offset = self._unconfirmed_offset, 0.0
         is_steady = self._steady_steps >= MIN_STEADY_STEPS
         if abs(step - self._period) <= STEP_TOLERANCE:
+            self._jitter = max(self._jitter, abs(step - self._period))
             self._steady_steps += 1
             self._period += (step - self._period) / self._steady_steps
             self._offset += correction
             self.has_joins |= bool(correction)
-        elif is_steady and _is_multiple(step, self._period):
+        elif is_steady and _is_multiple(step, self._period, min(STEP_TOLERANCE, EXACT_TOLERANCE + 2 * self._jitter)):
             self._steady_steps += 1
         elif is_steady and (is_keyframe if step <= 0 else self._is_small_gap(step)):
             self._unconfirmed_offset, self._steady_steps = self._period - step, 0
@@ -82,9 +87,9 @@ class FrameClock:
         return abs(step - self._period) <= min(MAX_GAP_SECONDS, MAX_GAP_FRACTION * chunk_seconds)
 
 
-def _is_multiple(step: float, period: float) -> bool:
+def _is_multiple(step: float, period: float, tolerance: float = STEP_TOLERANCE) -> bool:
     """Return whether an interval lasts one or more whole periods."""
-    return 0 < period / 2 < step and abs(math.remainder(step, period)) <= STEP_TOLERANCE
+    return 0 < period / 2 < step and abs(math.remainder(step, period)) <= tolerance
 
 
 def find_standard_rate(fps: float) -> float:
@@ -97,14 +102,28 @@ def is_standard_rate(fps: float) -> bool:
     return math.isclose(fps, find_standard_rate(fps), rel_tol=1e-5)
 
 
+def has_tiny_gaps(times: Sequence[float]) -> bool:
+    """Return whether a few intervals are longer than the others, by too little for `FrameClock` to correct them.
+
+    Rounded timestamps differ in many intervals, or by the whole millisecond to which they are rounded.
+    """
+    steps = [later - earlier for earlier, later in pairwise(times)]
+    if len(steps) <= MIN_STEADY_STEPS or max(steps) - min(steps) > STEP_TOLERANCE:
+        return False
+    usual = median(steps)
+    gaps = [step - usual for step in steps if abs(step - usual) > EXACT_TOLERANCE]
+    return 0 < len(gaps) <= MAX_GAP_FRACTION * len(steps) and not math.isclose(abs(gaps[0]), 0.001, rel_tol=0.02)
+
+
 def measure_joined_rate(times: Sequence[float]) -> float | None:
     """Return the mean frame rate, given the times of a `FrameClock`, or None if the frame rate is variable."""
     steps = [later - earlier for earlier, later in pairwise(times)]
     usual = median(steps)
-    period = fmean([step for step in steps if abs(step - usual) <= STEP_TOLERANCE] or [usual])
+    tolerance = EXACT_TOLERANCE if has_tiny_gaps(times) else STEP_TOLERANCE
+    period = fmean([step for step in steps if abs(step - usual) <= tolerance] or [usual])
     if not all(_is_multiple(step, period) for step in steps):
         return None
-    rate = len(steps) / (times[-1] - times[0])
+    rate = len(steps) / (period * sum(round(step / period) for step in steps))  # Dropped frames lower it.
     standard = find_standard_rate(rate)
     return standard if math.isclose(rate, standard, rel_tol=ROUNDING_TOLERANCE) else round(rate, 6)
 

@@ -32,7 +32,14 @@ def test_appended_segments(tmp_path, restarts):
 
 @pytest.mark.parametrize(
     ("name", "gap", "fps"),
-    [("a.mp4", 0.023, 24), ("a.mp4", 0.064, 24000 / 1001), ("a.mp4", -0.01, 16), ("a.mkv", 0.023, 24)],
+    [
+        ("a.mp4", 0.023, 24),
+        ("a.mp4", 0.064, 24000 / 1001),
+        ("a.mp4", -0.01, 16),
+        ("a.mkv", 0.023, 24),
+        ("a.mp4", 0.0005, 16),
+        ("a.mp4", 0.0213, 50),
+    ],
 )
 def test_gaps_at_the_joins(tmp_path, name, gap, fps):
     assert_reads_as_whole(write_with_gaps(tmp_path / name, gap, fps), fps)
