@@ -196,7 +196,7 @@ def test_a_setting_that_cannot_load_is_named_before_the_download(bench, setting,
 
 
 def test_a_refused_option_is_named_before_the_download(bench):
-    assert 'refuses offload = "sequential"' in bench(GPU_80, f"{PLAN} echo --set methods.echo.offload=sequential")
+    assert 'refuses offload = "sequential"' in bench(GPU_80, f"{DOCTOR} echo --set methods.echo.offload=sequential")
 
 
 def test_the_papers_models_follow_dtype(bench):
