@@ -18,6 +18,9 @@ from bench.store.report_list import FILE_LIST, read_file_list
 
 FILE_OPTIONS = ("bundle", "columns", "compact", "imports", "plugins")
 
+ADDED_FILE_OPTIONS = ("all_videos", "baseline", "by", "export", "filmstrip", "questions", "review_prompts", "xlsx")
+"""The options that add files to a report, or choose their videos."""
+
 
 def encode_options(options: ReportOptions) -> dict[str, object]:
     """Return the fields that `read_saved_options` reads from a report's `FILE_LIST`."""
@@ -33,10 +36,12 @@ def encode_options(options: ReportOptions) -> dict[str, object]:
 
 
 def encode_table_options(options: ReportOptions, folder: Path) -> dict[str, object]:
-    """Like `encode_options`, after `--tables-only`. The folder keeps its page and archives, and so their options."""
+    """Like `encode_options`, after `--tables-only`. The folder keeps its other files, and so their options."""
     earlier = read_saved_options(folder)
-    whole = replace(options, tables_only=False, all_videos=earlier.all_videos, review_prompts=earlier.review_prompts)
-    return encode_options(replace(whole, questions=options.questions or earlier.questions))
+    kept = {name: getattr(earlier, name) for name in ADDED_FILE_OPTIONS if not getattr(options, name)}
+    if earlier.questions and not options.questions:  # The highlighted model selects the study's pairs.
+        kept["highlight"] = earlier.highlight
+    return encode_options(replace(options, tables_only=False, **kept))
 
 
 def read_saved_options(folder: Path) -> ReportOptions:

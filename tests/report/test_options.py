@@ -11,6 +11,7 @@ import pytest
 import bench
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
+from bench.reporting.saved_options import read_saved_options
 from tests.conftest import REPOSITORY
 from tests.support.curve_runs import make_video
 from tests.support.protocol_runs import import_long_results, write_unscored_run
@@ -81,6 +82,8 @@ def test_tables_only_writes_the_same_bytes_and_deletes_nothing(run_command):
     assert read_files("whole").keys() == whole.keys()
     outdated = re.search("outdated: (.*)", output.err)[1]
     assert [name in outdated for name in ("index.html", "by-subject.tex", "table1.tex")] == [True, True, False]
+
+    assert read_saved_options(Path("whole")).by == "subject"  # Otherwise `judge` would delete that table.
 
     run_command("report run --out whole")  # It still knows the earlier files as its own.
     assert read_files("whole").keys() == {name for name in whole if name.stem != "by-subject"}

@@ -130,7 +130,7 @@ def _describe_agreement(judgements: Sequence[Judgement]) -> str:
     agreement = measure_agreement(judgements)
     if agreement is None:
         return "The judges' agreement is unknown, since no two named judges answered the same pair."
-    return f"Two judges agree on {agreement.observed:.0%} of their shared answers (chance: {agreement.chance:.0%})."
+    return f"Their pairwise agreement is {agreement.observed:.0%} (chance: {agreement.chance:.0%})."
 
 
 def _explain_intervals(preferences: Sequence[Preference]) -> str:

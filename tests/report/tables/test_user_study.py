@@ -47,7 +47,7 @@ def test_each_question_has_a_column_and_ties_count_half(judge):
     ]
     study = summarize_user_study(report)
     assert build_user_study_table(study).caption.endswith(
-        "2 judges gave 6 answers on 2 prompts. Two judges agree on 50% of their shared answers (chance: 33%)."
+        "2 judges gave 6 answers on 2 prompts. Their pairwise agreement is 50% (chance: 33%)."
     )
     assert tabulate_user_study(study)["Color_answers"].tolist() == [2, 2, 0]
     assert read_table(replace(report, questions=("color",)))[0] == ["Model", "Color", "Motion"]
