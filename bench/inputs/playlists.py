@@ -84,7 +84,7 @@ def _read_stream(playlist: Path, *, is_variant: bool = False) -> Stream | None:
     if not playlist.is_file() or not os.access(playlist, os.R_OK):
         return None
     content = playlist.read_bytes()
-    text = content.decode(json.detect_encoding(content), errors="replace")
+    text = content.decode(json.detect_encoding(content), errors="replace").replace("\r", "\n")
     if "#EXT-X-STREAM-INF" in text:
         return None if is_variant else _read_variants(playlist, text)
     if re.search(r"^\s*#EXT-X-", text, re.MULTILINE):
