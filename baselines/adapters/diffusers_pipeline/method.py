@@ -41,12 +41,12 @@ from baselines.adapters.diffusers_pipeline.lora.lora_specs import parse_loras
 from baselines.adapters.diffusers_pipeline.lora.scales import read_config_scales
 from baselines.adapters.diffusers_pipeline.lora.support import describe_missing_lora_loader
 from baselines.adapters.diffusers_pipeline.modular import (
+    check_offload_support,
     is_modular,
     load_modular_pipeline,
     offload_models,
     select_blocks,
 )
-from baselines.adapters.diffusers_pipeline.options import check_offload_support
 from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
 from baselines.adapters.diffusers_pipeline.signature import find_pipeline_class, read_video
 from baselines.adapters.output_size import SizeRestorer

@@ -30,6 +30,12 @@ def list_supported_offloads(class_name: str) -> tuple[str, ...]:
     return ("none", "model") if class_name.endswith("ModularPipeline") else OFFLOADS
 
 
+def check_offload_support(pipeline: str, offload: str) -> None:
+    """Raise ValueError if a pipeline cannot offload its networks in this way."""
+    if offload not in list_supported_offloads(pipeline):
+        raise ValueError(f'offload = "{offload}" does not work with {pipeline}, which is modular: use "model"')
+
+
 def select_blocks(pipeline_class: Any, inputs: Mapping[str, object]) -> Any:
     """Return the blocks that a modular pipeline executes when it is called with these inputs."""
     import diffusers

@@ -4,7 +4,7 @@ import inspect
 from typing import TYPE_CHECKING, Any
 
 from baselines.adapters.diffusers_pipeline.checks import check_arguments
-from baselines.adapters.diffusers_pipeline.modular import is_modular, list_supported_offloads
+from baselines.adapters.diffusers_pipeline.modular import check_offload_support, is_modular
 from baselines.adapters.diffusers_pipeline.signature import find_pipeline_class
 from generators.pipelines import find_scheduler_class, quiet_libraries
 
@@ -34,12 +34,6 @@ def check_options(adapter: DiffusersVideo) -> None:
     if not is_modular(pipeline_class):  # Its components follow from the index in its weights.
         parameters = inspect.signature(pipeline_class).parameters
         _check_components(adapter, {name: parameter.annotation for name, parameter in parameters.items()})
-
-
-def check_offload_support(pipeline: str, offload: str) -> None:
-    """Raise ValueError if a pipeline cannot offload its networks in this way."""
-    if offload not in list_supported_offloads(pipeline):
-        raise ValueError(f'offload = "{offload}" does not work with {pipeline}, which is modular: use "model"')
 
 
 def _check_components(adapter: DiffusersVideo, classes: dict[str, Any]) -> None:
