@@ -81,6 +81,10 @@ def test_streaming_raft_gives_the_same_flow_with_fewer_flops(model):
     reference_flops = count_flops(lambda: reference_results.append(reference_flow(model, frames[1:])))
     flow, reference = ours[0].flow, reference_results[0]
     assert (flow - reference).abs().max() <= 1e-4
+    # Halfway between two pixels, the CPU's rounding decides the target, and one such pixel changes MAWE by 5e-5.
+    is_tie = (reference % 1 - 0.5).abs() <= 1e-4
+    assert is_tie.float().mean() < 1e-3
+    flow = torch.where(is_tie, reference, flow)
     assert compute_mawe(frames[1:], flow) == pytest.approx(compute_mawe(frames[1:], reference), rel=1e-5)
     assert reference_flops / our_flops >= 1.4
 
