@@ -6,6 +6,7 @@ without faults gives the records of an undisturbed run.
 
 import itertools
 import logging
+import re
 import shutil
 import subprocess
 import sys
@@ -106,7 +107,9 @@ def test_a_run_resumes_after_running_out_of_file_descriptors(finished_run: Path)
         check=False,
     )
     assert result.returncode == 1, result.stderr
-    assert "4 x hoards raised OSError: [Errno 24] Too many open files" in result.stderr
+    # Each error names the first file that could not be opened, and errors on different files get separate lines.
+    counts = re.findall(r"^(\d+) x hoards raised OSError: \[Errno 24\] Too many", result.stderr, re.MULTILINE)
+    assert sum(map(int, counts)) == 4, result.stderr
     failures = [record.failure for record in open_store(str(finished_run)).records() if record.status != "ok"]
     assert [failure.cause for failure in failures] == ["outage"] * 4
     assert call(*arguments("--seeds", "0,1", methods="still,walk")) == 0
