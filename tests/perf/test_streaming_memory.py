@@ -1,6 +1,7 @@
 """The memory of the metrics that read a video frame by frame does not grow with its length."""
 
 import json
+import sys
 
 import numpy as np
 import pytest
@@ -15,28 +16,23 @@ from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.flickering import Flickering
-from tests.perf.memory import measure_allocated, measure_resident, needs_heap_statistics, run_in_fresh_process
+from tests.perf.memory import measure_allocated, needs_heap_statistics, run_in_fresh_process
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize(
-    ("measure", "warm_up", "num_frames", "limit"),
-    [
-        # 600 frames take 28 MiB, of which 1.2 MiB of features is kept.
-        pytest.param(measure_allocated, 200, 600, 4, id="short", marks=needs_heap_statistics),
-        # 8,000 frames take 375 MiB, of which 11 MiB are kept. Per frame, that is 848 bytes of statistics, 128 bytes
-        # of features and five Python floats for flow. Keeping separate small arrays would fragment the heap by 66 MiB.
-        pytest.param(measure_resident, 2_000, 8_000, 30, id="long"),
-    ],
-)
-def test_memory_is_flat_over_a_long_video(tmp_path, measure, warm_up, num_frames, limit):
-    growth, scores = run_in_fresh_process(measure_growth, tmp_path, measure, warm_up, num_frames)
-    assert growth < limit
+@needs_heap_statistics
+def test_memory_is_flat_over_a_long_video(tmp_path):
+    """Resident memory cannot show this, because it varies between identical runs by as much as fragmentation adds."""
+    megabytes, objects, scores = run_in_fresh_process(measure_growth, tmp_path)
+    # 8,000 frames take 375 MiB, of which 16.5 MiB are kept.
+    assert megabytes < 20
+    # About 150 objects are new. Keeping a small array per batch would add at least 1,000, and fragment the heap.
+    assert objects < 500
     assert all(score.value is not None for score in scores.values())
 
 
-def measure_growth(tmp_path, measure, warm_up, num_frames):
+def measure_growth(tmp_path):
     """Cover all streaming metrics that need no pretrained weights, and subject consistency with a tiny model."""
     tiny = VisionTransformer(width=32, depth=1, heads=2, patch=32, table=7, mlp=64)
     random_weights = {name: 0.2 * torch.randn_like(value) for name, value in tiny.state_dict().items()}
@@ -58,7 +54,8 @@ def measure_growth(tmp_path, measure, warm_up, num_frames):
     def measure_after(count):
         for _ in range(0, count, len(frames)):
             scorer.update(frames.copy())  # a new array each time, so that retained frames increase memory
-        return measure()
+        return np.array([measure_allocated(), sys.getallocatedblocks()])
 
-    before = measure_after(warm_up)
-    return measure_after(num_frames) - before, scorer.compute()
+    before = measure_after(2_000)
+    megabytes, objects = measure_after(8_000) - before
+    return megabytes, objects, scorer.compute()
