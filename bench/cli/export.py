@@ -31,9 +31,9 @@ def export(run: str | None, out: str, methods: str, prompts: str, lossless: bool
 
     RUN defaults to the latest folder under results/. To resume, repeat the command.
     """
+    from bench.export.write import export_first_chunks, export_videos
     from bench.inputs.export_names import FIRST_CHUNKS_FOLDER, MANIFEST_FILE, PROMPTS_SUFFIX
     from bench.reporting.terminal.steps import StepProgress
-    from bench.reporting.video_export.write import export_first_chunks, export_videos
     from bench.store.bundles import is_bundle, is_unpacked_bundle
     from bench.store.run_to_report import find_run_to_report
     from bench.store.store import open_store

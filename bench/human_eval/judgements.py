@@ -13,8 +13,7 @@ from bench._system.grouping import group_by
 from bench._system.portability import chain_commands, join_arguments, quote_argument
 from bench.analysis.records.sources import Sources
 from bench.errors import ConfigError, StoreError
-from bench.human_eval.bradley_terry import Strength, estimate_strengths
-from bench.human_eval.export_versions import (
+from bench.human_eval.answer_file_versions import (
     FILE_NAME,
     describe_possible_versions,
     drop_earlier_versions,
@@ -25,7 +24,7 @@ from bench.human_eval.export_versions import (
     reuses_ids,
     store_version,
 )
-from bench.human_eval.exports import (
+from bench.human_eval.answer_files import (
     CHOICES,
     COLUMNS,
     HAS_ALIASES,
@@ -40,6 +39,7 @@ from bench.human_eval.exports import (
     list_distinct_answers,
     list_taken_back,
 )
+from bench.human_eval.bradley_terry import Strength, estimate_strengths
 from bench.human_eval.questions import find_questions, identify_question
 from bench.human_eval.video_names import CONTENT_FIELDS, VideoNames
 from bench.inputs.tables.reader import UnknownColumnsError, read_table
@@ -148,7 +148,7 @@ def _read_export(path: Path, quiet: bool = False) -> dict[str, Any]:
 def save_exports(paths: Sequence[Path], sources: Sources, run: Path, options: Sequence[str] = ()) -> dict[Path, Path]:
     """Save exports with their videos' content hashes in the results folder `run`, and return each one's saved path.
 
-    An export replaces its earlier version; see `bench.human_eval.export_versions`. `options` are those of
+    An export replaces its earlier version; see `bench.human_eval.answer_file_versions`. `options` are those of
     the `judge` command, for advice.
 
     Raises:
@@ -391,7 +391,7 @@ def load_saved_judgements(sources: Sources) -> tuple[list[Judgement], int]:
     """Return the saved judgements of the shown videos, and the number of judgements of other videos.
 
     Other videos belong to models that the table omits, or have been regenerated since. An answer that appears in
-    several exports counts once; see `bench.human_eval.exports`.
+    several exports counts once; see `bench.human_eval.answer_files`.
     """
     valid = list_counted_answers(load_exports(sources))
     return _parse_answers(valid, VideoNames(sources)) if valid else ([], 0)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from bench._system.console import to_one_line
 from bench._system.grouping import group_by
 from bench.errors import ConfigError
-from bench.human_eval.exports import (
+from bench.human_eval.answer_files import (
     COLUMNS,
     IDENTITY_COLUMNS,
     PERSON,

@@ -11,8 +11,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from bench._system.grouping import group_by
-from bench.human_eval.export_versions import HISTORY
-from bench.human_eval.exports import (
+from bench.human_eval.answer_file_versions import HISTORY
+from bench.human_eval.answer_files import (
     HAS_ALIASES,
     IMPORT_TIME,
     PAGE_ID,

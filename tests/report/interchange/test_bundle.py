@@ -22,8 +22,8 @@ from bench.analysis.records.sources import gather
 from bench.cli import main
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
-from bench.human_eval.export_versions import identify_origin
-from bench.human_eval.exports import Export
+from bench.human_eval.answer_file_versions import identify_origin
+from bench.human_eval.answer_files import Export
 from bench.human_eval.judgements import (
     JUDGEMENT_FORMAT,
     fit_judgements,

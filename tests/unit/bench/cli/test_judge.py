@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from bench.analysis.records.sources import gather
-from bench.human_eval.exports import list_counted_answers
+from bench.human_eval.answer_files import list_counted_answers
 from bench.human_eval.judgements import JUDGEMENT_FORMAT, load_exports, load_saved_judgements
 from bench.reporting.folder import ReportFolder
 from bench.reporting.interchange.csv_text import format_csv

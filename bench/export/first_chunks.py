@@ -8,8 +8,8 @@ from PIL import Image
 
 from bench._system.console import count_noun, escape_text, log_message
 from bench.errors import ConfigError
+from bench.export.encoding import copy_losslessly
 from bench.inputs.export_names import FIRST_CHUNKS_FOLDER
-from bench.reporting.video_export.encoding import copy_losslessly
 from bench.store.ffv1 import encode_video
 from bench.store.records import Record
 from bench.store.store import Store

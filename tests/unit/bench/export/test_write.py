@@ -116,7 +116,7 @@ def test_the_pixels_depend_on_no_number_of_cores(store, run_command, monkeypatch
     frames = np.concatenate([np.roll(frames, 30 * step, axis=1) for step in range(4)])
     save_video(store, find_record(store, "oak", "fox"), frames)
     for cores in (1, 8):
-        monkeypatch.setattr("bench.reporting.video_export.write.count_usable_cores", lambda cores=cores: cores)
+        monkeypatch.setattr("bench.export.write.count_usable_cores", lambda cores=cores: cores)
         run_command(f"export run --out {cores} --methods oak")
     content = Path("1/oak/A fox-0.mp4").read_bytes()
     assert content == Path("8/oak/A fox-0.mp4").read_bytes()

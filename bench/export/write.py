@@ -16,27 +16,27 @@ from bench._system.console import abbreviate, count_noun, escape_text, log_messa
 from bench._system.resources import count_usable_cores
 from bench.analysis.records.sources import gather
 from bench.errors import StoreError
+from bench.export.encoding import ENCODING_VERSION, copy_losslessly, encode_h264
+from bench.export.first_chunks import (
+    list_first_chunks,
+    select_first_chunks,
+    write_first_chunk,
+    write_last_frame,
+)
+from bench.export.folder import ExportFolder
+from bench.export.outdated import fail_superseded_videos, find_model_versions, find_outdated_videos
+from bench.export.selection import (
+    describe_video,
+    explain_empty_export,
+    list_finished_videos,
+    select_records,
+)
 from bench.identity.private_files import hide_private_files
 from bench.inputs.export_names import FIRST_CHUNKS_FOLDER, format_vbench_prompt, get_stem, name_videos
 from bench.inputs.export_receipts import RECEIPTS_FOLDER, ExportedVideo, describe_sample, identify_sample
 from bench.inputs.manifest import SEAMS_COLUMN
 from bench.reporting.folder import lock_report_folder
 from bench.reporting.progress_events import ReportProgress
-from bench.reporting.video_export.encoding import ENCODING_VERSION, copy_losslessly, encode_h264
-from bench.reporting.video_export.first_chunks import (
-    list_first_chunks,
-    select_first_chunks,
-    write_first_chunk,
-    write_last_frame,
-)
-from bench.reporting.video_export.folder import ExportFolder
-from bench.reporting.video_export.outdated import fail_superseded_videos, find_model_versions, find_outdated_videos
-from bench.reporting.video_export.selection import (
-    describe_video,
-    explain_empty_export,
-    list_finished_videos,
-    select_records,
-)
 from bench.store.file_operations import list_visible
 from bench.store.own_files import warn_of_renames
 from bench.store.records import Record

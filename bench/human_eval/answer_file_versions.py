@@ -2,7 +2,7 @@
 
 A table replaces the one from the same path if rows were only added, deleted, renumbered or corrected. An export of the
 page replaces one that shares an answer, unless it is the older of the two. Any other stored file stays, and
-`bench.human_eval.exports` decides which of its answers count. A replaced file moves to a subfolder whose
+`bench.human_eval.answer_files` decides which of its answers count. A replaced file moves to a subfolder whose
 answers do not count, because a table without names may have been another person's.
 """
 
@@ -15,7 +15,7 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, count_noun, escape_text, log_message
 from bench._system.portability import make_relative, quote_argument
-from bench.human_eval.exports import (
+from bench.human_eval.answer_files import (
     CHOICE_COLUMNS,
     HAS_ALIASES,
     IMPORT_TIME,
