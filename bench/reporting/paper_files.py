@@ -5,7 +5,7 @@ from collections.abc import Collection
 import pandas as pd
 
 from bench.analysis.protocols.published_table_1 import TABLE_1
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.reporting.figures.model_curves import group_curves, list_means
 
 TABLE_1_FILE, PROTOCOL_FILE, PAPER_TABLE_FILE = "table1.tex", "protocol.tex", "paper-table.tex"
@@ -49,9 +49,8 @@ MAX_FILES = 5
 
 def name_main_table(report: Report) -> str:
     """Return the LaTeX file of the table with which a report opens, apart from an ablation."""
-    if report.has_table_1:
-        return TABLE_1_FILE
-    return PROTOCOL_FILE if report.leads_with_protocol else PAPER_TABLE_FILE
+    files = {MainTable.TABLE_1: TABLE_1_FILE, MainTable.PROTOCOL: PROTOCOL_FILE}
+    return files.get(report.main_table, PAPER_TABLE_FILE)
 
 
 def list_paper_files(files: Collection[str]) -> dict[str, str]:

@@ -20,13 +20,10 @@ from bench.inputs.result_files.clip_drift import add_clip_drifts, with_drift_tab
 from bench.inputs.result_files.file_sources import SECONDS, find_file_sources
 from bench.inputs.result_files.model_advice import ModelAdvisor
 from bench.inputs.result_files.model_files import assign_models, load_files
-from bench.report_content.sections.ablation import build_ablation
-from bench.report_content.sections.build import require_drift_values
 from bench.report_content.sections.drift_column import find_drift_metric
 from bench.report_content.sections.prompt_filter import advise_on_shared_prompts, select_prompts
-from bench.report_content.sections.protocol_results.clip_curves import build_clip_curves
 from bench.report_content.sections.protocol_results.values import get_import_scale
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sections.report_options import ReportOptions
 from bench.report_content.sections.result_file_lengths import (
     build_length_blocks,
@@ -47,9 +44,8 @@ from bench.reporting.paper_files import PROTOCOL_FILE
 from bench.reporting.progress_events import SILENT, ReportProgress
 from bench.reporting.tables.ablation_table import build_ablation_table
 from bench.reporting.tables.display import arrange_for_figures
-from bench.reporting.tables.own_column_cells import load_own_columns
 from bench.reporting.tables.protocol_table import build_paper_protocol_table, tabulate_protocol
-from bench.reporting.write import find_highlighted_model, format_table_files, log_rejected_characters
+from bench.reporting.write import complete_report, format_table_files, log_rejected_characters
 
 SUPPORTED_OPTIONS = (
     "imports",
@@ -122,16 +118,12 @@ def write_result_file_report(
         length: select_prompts(LoadedResults(own), options.prompts).stored for length, own in by_length.items()
     }
     report = build_length_blocks(by_length, options)
-    if not report.leads_with_protocol:
+    if report.main_table is not MainTable.PROTOCOL:
         raise ConfigError(
             f"--profile {profile.name}: the selected models and metrics have no value in its table. Remove --methods "
             f"and --metrics, or select among its columns: {', '.join(profile.table['columns'])}"
         )
-    require_drift_values(report, options)
-    report = load_own_columns(report, options.columns)
-    report = replace(report, highlight=find_highlighted_model(report, options.highlight))
-    report = replace(report, ablation=build_ablation(report, options))
-    report = replace(report, clip_curves=build_clip_curves(report, seconds=list(by_length)[-1]))
+    report = complete_report(report, options, seconds=list(by_length)[-1])
 
     for samples in merge_by_length({length: [_describe_samples(own)] for length, own in by_length.items()}):
         log_message(f"note: {samples}")

@@ -27,7 +27,7 @@ from bench.report_content.sections.missing_table_1 import explain_missing_table_
 from bench.report_content.sections.preview_selection import limit_previews, sample_videos
 from bench.report_content.sections.prompt_filter import advise_on_shared_prompts
 from bench.report_content.sections.protocol_results.clip_curves import build_clip_curves
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import Categories, MainTable, Report
 from bench.report_content.sections.report_options import ReportOptions, select_frames
 from bench.report_content.sections.timelines import summarize_time_windows
 from bench.report_content.sentences.unfinished import advise_on_finishing
@@ -122,14 +122,8 @@ def write_report_files(
         if not table_1_note:
             raise
         raise ConfigError(f"{error}\nnote: {table_1_note}") from error
-    require_drift_values(report, options)
     report = add_shorter_lengths(report, unshortened, options)
-    report = load_own_columns(report, options.columns)
-    report = replace(report, title=options.title, highlight=find_highlighted_model(report, options.highlight))
-    report = replace(report, questions=parse_questions(options.questions))
-    report = replace(report, ablation=build_ablation(report, options))
-    report = replace(report, clip_curves=build_clip_curves(report))
-    report = replace(report, categories=build_categories(unshortened, options))
+    report = complete_report(report, options, categories=build_categories(unshortened, options))
     for_paper = report
     if not options.tables_only:
         report = replace(add_series_errors(report), original=for_paper)
@@ -140,7 +134,7 @@ def write_report_files(
         with ReportFolder(path) as folder:
             # 2. Print the answer.
             progress.show_summary(report)
-            if table_1_note and not report.has_table_1:
+            if table_1_note and report.main_table is not MainTable.TABLE_1:
                 log_message(f"note: {table_1_note}")
             for advice in advise_on_finishing(report.rows, report.results):
                 log_message(f"note: {escape_text(advice)}")
@@ -184,6 +178,31 @@ def write_report_files(
                 texts = _build_shared_texts(for_paper, curves) if options.columns else {}
             bundle.write_bundle(sources, folder, tables, page, options.bundle, texts)
     return path / "index.html"
+
+
+def complete_report(
+    report: Report, options: ReportOptions, *, categories: Categories | None = None, seconds: float | None = None
+) -> Report:
+    """Return a report with everything that the options add to its rows and rankings.
+
+    Args:
+        report: The rows and rankings, with those of any shorter lengths.
+        options: The options with which it was built.
+        categories: The blocks of `--by`.
+        seconds: The length that the user stated for result files without videos.
+
+    Raises:
+        ConfigError: An option does not fit the results.
+    """
+    require_drift_values(report, options)
+    report = replace(
+        load_own_columns(report, options.columns),
+        title=options.title,
+        highlight=find_highlighted_model(report, options.highlight),
+        questions=parse_questions(options.questions),
+        categories=categories,
+    )
+    return replace(report, ablation=build_ablation(report, options), clip_curves=build_clip_curves(report, seconds))
 
 
 def draw_plots(report: Report, tables: Mapping[str, pd.DataFrame], folder: ReportFolder) -> dict[str, SavedFigure]:
@@ -395,7 +414,7 @@ def build_text_files(report: Report) -> dict[str, str]:
         ),
         "paper-table.tex": _format_latex([build_paper_table(report)], report),
     }
-    if report.has_table_1:
+    if report.main_table is MainTable.TABLE_1:
         texts |= format_table_files(build_paper_table_1(report), report)
     if report.ablation is not None:
         texts |= format_table_files(build_ablation_table(label_toy_models(report)), report)

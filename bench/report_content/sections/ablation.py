@@ -36,7 +36,7 @@ from bench.report_content.sections.main_columns import find_table_1_columns
 from bench.report_content.sections.protocol_results.ranking import translate_exclusions
 from bench.report_content.sections.protocol_results.table import ProtocolTable
 from bench.report_content.sections.protocol_results.values import expand_column
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sections.report_options import ReportOptions
 from metrics.api import MetricInfo
 
@@ -115,7 +115,7 @@ def _list_columns(
     metrics = [column for column in report.columns if selection or has_any_mean([baseline, *variants], column)]
     drift = report.drift_columns
     metrics = [column for column in metrics if column not in drift]
-    if report.leads_with_protocol and report.protocol is not None:
+    if report.main_table is MainTable.PROTOCOL and report.protocol is not None:
         yield from _list_protocol_columns(report.protocol, report.results, baseline, variants)
         shown = {*report.protocol.columns, *(column.metric for column in report.protocol.columns.values())}
         named = list_selected_names(selection, list_column_titles(report.info)) - shown
@@ -123,7 +123,11 @@ def _list_columns(
         drift = ()  # The protocol's table has it.
     elif not selection:
         ranking_metrics = [column for column in metrics if column.better != "neither"]
-        metrics = list(find_table_1_columns(report.results, report.columns)) if report.has_table_1 else ranking_metrics
+        metrics = (
+            list(find_table_1_columns(report.results, report.columns))
+            if report.main_table is MainTable.TABLE_1
+            else ranking_metrics
+        )
 
     results = report.drift.results if report.drift else report.results
     table = results.scores_with({column_reading(column.name) for column in (*metrics, *drift)})

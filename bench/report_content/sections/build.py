@@ -39,11 +39,12 @@ from bench.report_content.sections.drift_column import (
 from bench.report_content.sections.main_columns import (
     find_table_1_columns,
     find_variants,
+    has_own_main_table,
 )
 from bench.report_content.sections.protocol_results.build import build_imported_columns, protocol_table
 from bench.report_content.sections.protocol_results.lookup import find_protocol, find_protocol_column
 from bench.report_content.sections.protocol_results.table import ProtocolTable, keep_named_totals, sort_by_column
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sections.report_options import (
     ReportOptions,
     find_sort_column,
@@ -105,7 +106,7 @@ def build_short_report(
         rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
 
     num_checkpoints = sum(parse_step_name(row.method) is not None for row in rows)
-    return Report(
+    report = Report(
         results=results,
         reading=reading,
         columns=columns,
@@ -116,6 +117,29 @@ def build_short_report(
         stability=stability,
         has_row_order=bool(sort) or num_checkpoints > 1,
     )
+    return replace(report, main_table=_choose_main_table(report))
+
+
+def _choose_main_table(report: Report) -> MainTable:
+    if any(has_any_mean(report.rows, column) for column in find_table_1_columns(report.results, report.columns)):
+        return MainTable.TABLE_1
+    if _can_open_with_protocol(report):
+        return MainTable.PROTOCOL
+    has_model = any(model.row.is_model for model in report.stability)
+    if has_model and not has_own_main_table(report.results, report.columns):
+        return MainTable.STABILITY
+    return MainTable.SCORES
+
+
+def _can_open_with_protocol(report: Report) -> bool:
+    """Return whether the protocol's table has values, and no option asks for another table."""
+    table = report.protocol
+    if table is None or table.ranking is None or report.info.reference:
+        return False
+    has_values = any(name in row.values for row in table.rows for name in table.columns)
+    names_other_metrics = report.has_column_order and not table.has_chosen_columns
+    fits_reading = report.reading == VIDEO or not table.has_videos  # For result files, the table has the drifts.
+    return has_values and fits_reading and not names_other_metrics
 
 
 def _set_variants_apart(rows: Sequence[TableRow], variants: Collection[str]) -> list[TableRow]:
@@ -211,6 +235,7 @@ def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Seq
         table = protocol_table(protocol, whole_results, report.rows, column_titles, all_results, added)
         table = keep_named_totals(table, column_titles) if options.metrics else table
         report = _sort_by_column(report, table, sort_column) if sort_column else replace(report, protocol=table)
+        report = replace(report, main_table=_choose_main_table(report))
         notes += table.caveats
     gaps = find_clip_gaps(sources, protocol)
     notes += pair_warnings(describe_clip_gaps(gaps), describe_clip_gaps(gaps, advise=False))

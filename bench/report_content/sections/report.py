@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from enum import StrEnum
 from functools import cached_property
 
 import pandas as pd
@@ -16,7 +17,7 @@ from bench.analysis.model_events.model_videos import collect_videos
 from bench.analysis.model_events.pooling import ModelEvent, pool_events
 from bench.analysis.ranking.marks import Ranking, withhold_tests
 from bench.analysis.ranking.own_columns import OwnColumn
-from bench.analysis.ranking.rows import BLOCKS, TableRow, has_any_mean, ranked_methods
+from bench.analysis.ranking.rows import BLOCKS, TableRow, ranked_methods
 from bench.analysis.ranking.stability_order import ModelStability
 from bench.analysis.records.imported_lengths import mention_imports
 from bench.analysis.records.training_runs import group_consecutive_runs, list_training_runs
@@ -29,11 +30,7 @@ from bench.report_content.scorecard.review_summary import ReviewSummary
 from bench.report_content.sections import fidelity_summary
 from bench.report_content.sections.ablation_content import Ablation
 from bench.report_content.sections.drift_column import DriftColumn
-from bench.report_content.sections.main_columns import (
-    find_table_1_columns,
-    has_own_main_table,
-    omit_diagnostics,
-)
+from bench.report_content.sections.main_columns import find_table_1_columns, omit_diagnostics
 from bench.report_content.sections.protocol_results.table import ProtocolTable
 from bench.report_content.sections.stability_curves import WindowCurves, select_curve_rows
 from bench.report_content.sections.table_1_content import Table1Analysis, analyze_table_1
@@ -54,6 +51,22 @@ from metrics.stability.accuracy import DetectorAccuracy
 
 MAX_SCORECARD_COLUMNS = 3
 """A scorecard shows this many metrics, unless the user chooses them."""
+
+
+class MainTable(StrEnum):
+    """The kind of table with which a report opens, apart from an ablation."""
+
+    TABLE_1 = "table_1"
+    """StreamingT2V's Table 1: MAWE, SCuts and CLIP."""
+
+    PROTOCOL = "protocol"
+    """The table of the run's protocol."""
+
+    STABILITY = "stability"
+    """The scorecard, which says how long the models last."""
+
+    SCORES = "scores"
+    """The mean scores, if no other kind applies."""
 
 
 @dataclass(frozen=True)
@@ -93,6 +106,7 @@ class Report:
         rows: One row per model, grouped by block.
         comparisons: The paired tests of the ranked models. See `bench.analysis.dataframes.comparisons`.
         rankings: The ranking of each column, by name.
+        main_table: The kind of table with which the report opens.
         notes: The notes on the run. `column_notes` adds those that follow from a table's columns.
         protocol: The published table with the measured models added, if the run follows a protocol.
         stability: How long each model lasts, the longest-lasting first. Empty if that was not scored.
@@ -126,6 +140,7 @@ class Report:
     rows: tuple[TableRow, ...]
     comparisons: pd.DataFrame
     rankings: Mapping[str, Ranking]
+    main_table: MainTable = MainTable.SCORES
     notes: tuple[Note, ...] = ()
     protocol: ProtocolTable | None = None
     stability: tuple[ModelStability, ...] = ()
@@ -180,22 +195,11 @@ class Report:
         return self if self.uncut_results is None else replace(self, results=self.uncut_results)
 
     @cached_property
-    def leads_with_stability(self) -> bool:
-        """True if the report opens with how long the models last, rather than with a paper's table."""
-        has_model = any(model.row.is_model for model in self.stability)
-        return has_model and not has_own_main_table(self.results, self.columns)
-
-    @cached_property
-    def has_table_1(self) -> bool:
-        """True if the report opens with StreamingT2V's Table 1: MAWE, SCuts and CLIP."""
-        return any(has_any_mean(self.rows, column) for column in find_table_1_columns(self.results, self.columns))
-
-    @cached_property
     def table_1(self) -> Table1Analysis | None:
-        """The answer and the curves of Table 1. None unless `has_table_1`."""
+        """The answer and the curves of Table 1. None unless it is the main table."""
         if self.original is not None:
             return self.original.table_1
-        if not self.has_table_1:
+        if self.main_table is not MainTable.TABLE_1:
             return None
         rankings = [self.rankings[column.name] for column in find_table_1_columns(self.results, self.columns)]
         return analyze_table_1(self.results, self.scorecard.rows, rankings, self.highlight)
@@ -205,9 +209,9 @@ class Report:
         """The rows as people read them: the longest-lasting first, unless the user or a paper gives the order."""
         if self.has_row_order:
             return tuple(sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), row.is_variant_below_rule)))
-        if self.has_table_1:
+        if self.main_table is MainTable.TABLE_1:
             return tuple(sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), row.method in self.variants)))
-        if not self.leads_with_stability:
+        if self.main_table is not MainTable.STABILITY:
             return self.rows
         positions = {model.row.method: position for position, model in enumerate(self.stability)}
         rows = sorted(self.rows, key=lambda row: (BLOCKS.index(row.block), positions.get(row.method, len(positions))))
@@ -225,17 +229,6 @@ class Report:
         return self.duration_note or mention_imports(describe_shortening(self.rows, records), records)
 
     @cached_property
-    def leads_with_protocol(self) -> bool:
-        """True if the report opens with its protocol's table. Options that ask for another table prevent that."""
-        table = self.protocol
-        if table is None or table.ranking is None or self.has_table_1 or self.info.reference:
-            return False
-        has_values = any(name in row.values for row in table.rows for name in table.columns)
-        names_other_metrics = self.has_column_order and not table.has_chosen_columns
-        fits_reading = self.reading == VIDEO or not table.has_videos  # For result files, the table has the drifts.
-        return has_values and fits_reading and not names_other_metrics
-
-    @cached_property
     def scorecard(self) -> Scorecard:
         """Each model's failures. Without Table 1 or a protocol's table, it is the answer of the report."""
         if self.original is not None:
@@ -248,16 +241,16 @@ class Report:
             comparisons=self.comparisons,
             events=self.model_events,
             review=self.review,
-            with_verdict=not self.has_table_1,
+            with_verdict=self.main_table is not MainTable.TABLE_1,
         )
-        if self.has_table_1 or self.leads_with_protocol:  # Their own answers say whether the run is unfinished.
+        if self.main_table in (MainTable.TABLE_1, MainTable.PROTOCOL):  # Their answers mention an unfinished run.
             return scorecard
         verdict = fidelity_summary.describe_fidelity(self.results) or scorecard.verdict
         return replace(scorecard, verdict=qualify_if_unfinished(verdict, self.rows, self.results))
 
     def _choose_scorecard_columns(self) -> Sequence[MetricInfo]:
         has_failure_times = any(map(is_time_to_failure, self.columns))
-        if self.has_table_1 or (has_failure_times and (self.leads_with_stability or self.leads_with_protocol)):
+        if self.main_table is MainTable.TABLE_1 or (has_failure_times and self.main_table is not MainTable.SCORES):
             return ()
         columns = [column for column in self.columns if column not in self.drift_columns]
         scored = [column for column in columns if any(row.scores[column.name].n for row in self.rows)]

@@ -13,7 +13,7 @@ from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.ranking.rows import has_any_mean
 from bench.analysis.records.training_runs import name_curve
 from bench.analysis.titles import display_unit, with_display_title
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.reporting.figures.legend import Legend
 from bench.reporting.figures.model_curves import (
     ModelCurves,
@@ -68,14 +68,16 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
             plot = _draw_cumulative_curves(report, column, curves)
             stem = f"curve-{name}"
             text = f"{column.title} on the first n frames, with one line per model"
-            figures[stem] = plot.save(stem, text, "curves.csv", folder, is_on_page=not report.has_table_1)
+            figures[stem] = plot.save(
+                stem, text, "curves.csv", folder, is_on_page=report.main_table is not MainTable.TABLE_1
+            )
 
         timelines = _select_timelines(report)
         if timelines:
             text = "Scores in sliding windows, with one row per model"
             figure = draw_timelines(report, timelines)
             figures["breaks"] = save_figure(
-                figure, "breaks", text, "timelines.csv", folder, is_on_page=not report.has_table_1
+                figure, "breaks", text, "timelines.csv", folder, is_on_page=report.main_table is not MainTable.TABLE_1
             )
 
         for profiles in select_curves(report, "seam").values():
@@ -98,7 +100,7 @@ def _select_timelines(report: Report) -> dict[str, ModelCurves]:
 
 
 def _draw_cumulative_curves(report: Report, column: MetricInfo, curves: ModelCurves) -> ModelPlot:
-    if report.has_table_1:
+    if report.main_table is MainTable.TABLE_1:
         curves = start_like_the_paper(curves)
     title = f"{format_header(column)} on the first n frames"
     plot = ModelPlot(report, _label_models(report, curves), title, column.unit, "n (frames)")

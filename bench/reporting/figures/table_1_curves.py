@@ -15,7 +15,7 @@ from bench._system.console import join_words
 from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.ranking.digits import format_value
 from bench.analysis.titles import with_display_title
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sections.stability_curves import CUT_METRIC, WindowCurves, find_shared_seconds
 from bench.report_content.sections.table_1_content import Table1Analysis
 from bench.report_content.sections.timelines import choose_axis_end, list_durations
@@ -205,7 +205,7 @@ def _list_window_panels(report: Report, curves: WindowCurves) -> list[_Panel]:
     points = points[points["x"] <= axis_end]
     limits = (0, min(axis_end, points["stop_seconds"].max()))
     shared_seconds = find_shared_seconds(report.results)
-    min_span = MIN_SPAN if report.has_table_1 else MIN_PROTOCOL_SPAN
+    min_span = MIN_SPAN if report.main_table is MainTable.TABLE_1 else MIN_PROTOCOL_SPAN
     panels = []
     curves_by_metric = group_curves(report, points)
     for metric in curves.metrics:

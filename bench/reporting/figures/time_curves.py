@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.analysis.titles import display_unit
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sections.segments import find_common_switches
 from bench.report_content.sections.timelines import list_durations
 from bench.reporting.figures.model_curves import (
@@ -80,7 +80,7 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
             metric = column
             stem = f"window-{name}"
             text = f"{metric.title} per time window, by model"
-            is_on_page = not (report.has_table_1 and name in TABLE_1)  # Table 1 has its own curves.
+            is_on_page = not (report.main_table is MainTable.TABLE_1 and name in TABLE_1)  # Table 1 has its own curves.
             if num_models <= MAX_LINES:
                 plot = _draw_lines(report, metric, curves)
                 figures[stem] = plot.save(stem, text, DATA_FILE, folder, is_on_page=is_on_page)

@@ -4,7 +4,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from bench.analysis.metric_names import is_time_to_failure
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.reporting.tables.ablation_table import build_ablation_table
 from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.tables.display import split_columns
@@ -22,9 +22,9 @@ def build_page_tables(report: Report, with_failures: Collection[str] = ()) -> di
     parts: dict[str, list[Table]] = {"ablation": [], "table_1": [], "main": [], "protocol": []}
     if report.ablation is not None:
         parts["ablation"] = [build_ablation_table(report)]
-    if report.has_table_1:
+    if report.main_table is MainTable.TABLE_1:
         parts["table_1"] = [build_table_1(report, detailed=True, linked=with_failures)]
-    if report.leads_with_protocol:
+    if report.main_table is MainTable.PROTOCOL:
         parts["main"] = [build_protocol_table(report)]
     if report.results.sources.has_videos:
         parts = {**parts, **_build_video_tables(report), "protocol": []}
@@ -45,8 +45,8 @@ def build_page_tables(report: Report, with_failures: Collection[str] = ()) -> di
 
 
 def _build_video_tables(report: Report) -> dict[str, list[Table]]:
-    has_scorecard = report.scorecard.shows_failures if report.has_table_1 else True
-    if report.leads_with_protocol:
+    has_scorecard = report.scorecard.shows_failures if report.main_table is MainTable.TABLE_1 else True
+    if report.main_table is MainTable.PROTOCOL:
         has_scorecard = any(map(is_time_to_failure, report.columns))
     main_columns, other_columns = split_columns(report)
     other_scores = [build_scores_table(report, other_columns, detailed=True)] if other_columns else []
@@ -54,7 +54,9 @@ def _build_video_tables(report: Report) -> dict[str, list[Table]]:
         "scorecard": [build_scorecard_table(report)] if has_scorecard else [],
         "review": build_review_tables(report),
         "first_seconds": build_first_seconds_tables(report),
-        "scores": [] if report.has_table_1 else [build_scores_table(report, main_columns, detailed=True)],
+        "scores": []
+        if report.main_table is MainTable.TABLE_1
+        else [build_scores_table(report, main_columns, detailed=True)],
         "other_scores": [replace(table, title="More scores") for table in other_scores],
         "segments": build_prompt_segment_tables(report, detailed=True),
         "costs": build_cost_tables(report),

@@ -16,7 +16,7 @@ from bench.analysis.titles import display_title
 from bench.report_content.sections.ablation_content import Ablation, AblationBlock, AblationColumn
 from bench.report_content.sections.column_notes import list_notes
 from bench.report_content.sections.protocol_results.warnings import list_protocol_warnings
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sentences.notes import Note, make_scope_notes, make_warnings, order_notes
 from bench.report_content.sentences.signs import NOT_COMPARED, SIGNIFICANT
 from bench.reporting.tables.display import order_columns
@@ -231,7 +231,7 @@ def _describe_model(ablation: Ablation, row: TableRow) -> str:
 def _list_notes(report: Report, models: Sequence[TableRow], metrics: Sequence[MetricInfo]) -> Iterator[Note]:
     """Yield the report's notes on the shown models and columns, without those on its tests of all pairs."""
     yield from list_standing_warnings(report, metrics)
-    if report.leads_with_protocol and report.protocol is not None and report.protocol.ranking is not None:
+    if report.main_table is MainTable.PROTOCOL and report.protocol is not None and report.protocol.ranking is not None:
         yield from make_warnings(*report.protocol.ranking.notes)
         yield from list_protocol_warnings(report)
         yield from make_scope_notes(report.shortening_note)

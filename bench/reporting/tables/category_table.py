@@ -7,7 +7,7 @@ from dataclasses import replace
 import pandas as pd
 
 from bench._system.console import count_noun
-from bench.report_content.sections.report import Categories, Category, Report
+from bench.report_content.sections.report import Categories, Category, MainTable, Report
 from bench.reporting.interchange.data_files import tabulate_results
 from bench.reporting.paper_files import CATEGORY_PREFIX
 from bench.reporting.tables.blocks import stack_blocks
@@ -59,9 +59,13 @@ def _inherit(category: Category, report: Report) -> Report:
 
 def _build_main_table(block: Report, report: Report) -> Table:
     """Return the kind of table with which `report` opens. A block has no published rows, which cover all prompts."""
-    if report.leads_with_protocol:
+    if report.main_table is MainTable.PROTOCOL:
         return build_protocol_table(block)
-    return build_paper_table_1(block) if report.has_table_1 and block.has_table_1 else build_paper_table(block)
+    return (
+        build_paper_table_1(block)
+        if report.main_table is MainTable.TABLE_1 and block.main_table is MainTable.TABLE_1
+        else build_paper_table(block)
+    )
 
 
 def _name_block(category: Category) -> str:
@@ -87,7 +91,7 @@ def tabulate_categories(report: Report, categories: Categories) -> pd.DataFrame:
     frames = []
     for category in categories.blocks:
         block = _inherit(category, report)
-        if report.leads_with_protocol and block.protocol is not None:
+        if report.main_table is MainTable.PROTOCOL and block.protocol is not None:
             frame = tabulate_protocol(block).tail(len(block.protocol.rows))  # The published rows come first.
         else:
             frame = add_own_fields(tabulate_results(block), [row.method for row in block.rows], block)

@@ -11,7 +11,7 @@ from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.ranking.rows import has_any_mean
 from bench.analysis.titles import with_display_title
 from bench.report_content.sections.main_columns import omit_diagnostics
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from metrics.api import MetricInfo
 from metrics.cards import apply_card
 
@@ -33,7 +33,7 @@ def arrange_for_display(report: Report) -> Report:
 
 def order_columns(report: Report) -> list[MetricInfo]:
     """Return the columns as people read them. A scorecard's start with the time to failure, unless the user chose."""
-    if report.leads_with_stability and not report.has_column_order:
+    if report.main_table is MainTable.STABILITY and not report.has_column_order:
         return sorted(report.columns, key=lambda column: (column in report.drift_columns, _get_column_position(column)))
     return list(report.columns)
 
@@ -78,7 +78,7 @@ def split_columns(report: Report) -> tuple[Sequence[MetricInfo], Sequence[Metric
     main = list(scored)
     if report.has_column_order:
         return main, ()
-    if report.has_table_1:
+    if report.main_table is MainTable.TABLE_1:
         main = [column for column in scored if column.name in TABLE_1]
     elif len(scored) > MAX_MAIN_COLUMNS:
         main = omit_diagnostics(scored)

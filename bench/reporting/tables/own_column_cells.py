@@ -13,7 +13,7 @@ from bench.analysis.ranking.marks import Ranking
 from bench.analysis.ranking.own_columns import OwnColumn, read_own_columns
 from bench.analysis.ranking.rows import TableRow
 from bench.analysis.ranking.typed_numbers import UnreadableNumberError, read_numbers
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sentences.notes import Note, make_warnings
 from bench.reporting.tables.table import MISSING, Cell, Column, Row, Table
 from metrics.api import MetricInfo
@@ -61,7 +61,7 @@ def _list_ranked(report: Report) -> set[str]:
     """Return the methods that compete in the main table, at every length that they have."""
     rows: list[TableRow] = []
     for block in report.protocol_reports:
-        ranking = block.protocol.ranking if block.protocol and block.leads_with_protocol else None
+        ranking = block.protocol.ranking if block.protocol and block.main_table is MainTable.PROTOCOL else None
         rows += ranking.rows.values() if ranking else block.rows
     excluded = {row.method for row in rows if not row.ranked or not row.ok or row.is_variant_below_rule}
     return {row.method for row in rows} - excluded

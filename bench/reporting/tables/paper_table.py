@@ -7,7 +7,7 @@ from bench._system.console import pluralize
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.titles import display_unit
 from bench.report_content.sections.lengths import merge_sentences
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sentences.detector import find_detector_accuracies
 from bench.report_content.sentences.notes import make_remarks, make_scope_notes, order_notes
 from bench.report_content.sentences.outcomes import count_first_failures
@@ -60,7 +60,7 @@ def _build_block(report: Report) -> Table:
         failures = {method: Cell(row.failed_text) for method, row in reviewed.items()}
         table = table.add_column(Column("Reviewed failures", unit="(videos)"), failures)
         notes += make_remarks(describe_review(report.review), in_caption=True)
-    if report.leads_with_stability:
+    if report.main_table is MainTable.STABILITY:
         table = add_motion(table, report.scorecard)
     if any(map(is_time_to_failure, columns)):
         table = table.add_column(Column("Main failure", unit="(videos)"), _name_main_causes(report))

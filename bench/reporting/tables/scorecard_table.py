@@ -8,7 +8,7 @@ from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.marks import Ranking
 from bench.report_content.scorecard.card import Scorecard, ScorecardRow
 from bench.report_content.sections.column_notes import list_notes
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sentences.notes import make_remarks, order_notes
 from bench.report_content.sentences.signs import NOT_COMPARED, SHARED_LEAD
 from bench.reporting.tables.mean_scores import tabulate_means
@@ -26,7 +26,7 @@ def build_scorecard_table(report: Report) -> Table:
     """Return the table of `Report.scorecard`."""
     scorecard = report.scorecard
     rows = {row.model.method: row for row in scorecard.rows}
-    is_main = not report.has_table_1 and not report.leads_with_protocol
+    is_main = report.main_table not in (MainTable.TABLE_1, MainTable.PROTOCOL)
     drift = report.drift_columns if is_main else ()
     table = tabulate_means(report, (*scorecard.columns, *drift))
     notes = table.notes

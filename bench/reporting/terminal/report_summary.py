@@ -8,7 +8,7 @@ from bench.analysis.metric_names import STABILITY_METRICS, is_time_to_failure
 from bench.analysis.temporal.derived_scores import source_metric
 from bench.report_content.sections.build import build_run_report
 from bench.report_content.sections.prompt_filter import advise_on_shared_prompts, select_trial
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.reporting.renderers.plain_text import to_text
 from bench.reporting.tables.ablation_table import build_ablation_table
 from bench.reporting.tables.display import arrange_for_display, select_scored_columns
@@ -50,7 +50,9 @@ def format_partial_table_1(store: Store, methods: Collection[str], screen: Scree
     if not present:
         return ""
     report = build_run_report(select_trial(load_results([store], Selection(methods=",".join(present))), trial))
-    return to_text([build_table_1(without_hidden_notes(report))], screen) if report.has_table_1 else ""
+    return (
+        to_text([build_table_1(without_hidden_notes(report))], screen) if report.main_table is MainTable.TABLE_1 else ""
+    )
 
 
 class InterimSummary:
@@ -90,7 +92,7 @@ def format_summary(
     tables = list_summary_tables(report, requested, details=screen.details)
     has_rivals = sum(row.is_model and row.ranked and row.ok > 0 for row in report.rows) > 1
     advice = "" if has_rivals else table_advice
-    if advice and report.has_table_1:
+    if advice and report.main_table is MainTable.TABLE_1:
         tables[0], advice = replace(tables[0], answer=advice), ""
 
     logged = report.results.sources.import_warnings  # These are already on standard error.
@@ -118,7 +120,7 @@ def list_summary_tables(report: Report, requested: Collection[str] = (), *, deta
         tables.append(build_scores_table(report, further))
     if details:
         tables += [*build_first_seconds_tables(report), *build_prompt_segment_tables(report)[:1]]
-    if details and report.protocol is not None and not report.leads_with_protocol:
+    if details and report.protocol is not None and report.main_table is not MainTable.PROTOCOL:
         tables.append(build_protocol_table(report, with_published=True))
     return tables
 
@@ -132,7 +134,7 @@ def _list_main_tables(report: Report, *, details: bool) -> tuple[list[Table], se
         failures = [build_scorecard_table(report)] if details and report.scorecard.shows_failures else []
         return [build_table_1(report), *failures], {column.name for column in report.table_1.columns}
 
-    if report.protocol is not None and report.leads_with_protocol:
+    if report.protocol is not None and report.main_table is MainTable.PROTOCOL:
         tables = [build_protocol_table(report, with_published=details)]
         shown = set(report.protocol.columns)
         for column in report.protocol.columns.values():

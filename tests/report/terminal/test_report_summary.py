@@ -7,6 +7,7 @@ import pytest
 
 from bench.config.catalog import find_plugins
 from bench.report_content.sections.main_columns import find_variants
+from bench.report_content.sections.report import MainTable
 from bench.report_content.sentences.detector import describe_accuracy_by_length
 from bench.report_content.sentences.notes import make_warnings
 from bench.reporting.figures.model_plot import ModelPlot
@@ -59,8 +60,8 @@ def test_table_1_keeps_its_columns_and_other_metrics_get_a_further_table(request
 
 
 def test_a_method_of_the_user_that_generates_its_own_first_frames_gets_table_1():
-    assert build_report({"mine": (1, 2, 3, 4)}, start="").has_table_1
-    assert not build_report({"mine": (1, 2, 3, 4)}, source="external.mp4").has_table_1
+    assert build_report({"mine": (1, 2, 3, 4)}, start="").main_table is MainTable.TABLE_1
+    assert build_report({"mine": (1, 2, 3, 4)}, source="external.mp4").main_table is not MainTable.TABLE_1
 
 
 def test_only_built_in_methods_are_variants_of_the_paper():

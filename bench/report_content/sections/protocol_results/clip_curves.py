@@ -16,7 +16,7 @@ from bench.analysis.temporal.windows import Window
 from bench.inputs.result_files.clip_times import TimedClips, describe_untimed_videos, time_clips
 from bench.inputs.result_files.reader import get_video_scale
 from bench.report_content.sections.protocol_results.values import ColumnValues
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sections.stability_curves import ScoredWindows, WindowCurves, summarize_windows
 from metrics.api import MetricInfo
 
@@ -34,7 +34,7 @@ def build_clip_curves(report: Report, seconds: float | None = None) -> WindowCur
         seconds: The length that the user stated for videos that are known only from result files.
     """
     results, table = report.results, report.protocol
-    if results.sources.imported is None or table is None or not report.leads_with_protocol:
+    if results.sources.imported is None or table is None or report.main_table is not MainTable.PROTOCOL:
         return None
     imported = replace(results.sources.imported, records=tuple(results.records))
     untimed = describe_untimed_videos(imported)

@@ -9,6 +9,7 @@ from bench.analysis.exclusion_rules.flags import Flag, FlagKind
 from bench.analysis.loader import LoadedResults
 from bench.config.prompt import Prompt
 from bench.report_content.sections.build import build_full_report
+from bench.report_content.sections.report import MainTable
 from bench.report_content.sections.report_options import ReportOptions
 from bench.report_content.sections.timelines import summarize_time_windows
 from bench.reporting import write_report
@@ -187,7 +188,7 @@ def test_no_model_is_praised_for_a_guard_metric(stability):
 def test_videos_without_a_frame_rate_have_no_survival_curve():
     info, records = stability_run(VIDEOS)
     report = make_report(info, [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records])
-    assert (report.stability, report.leads_with_stability) == ((), False)
+    assert (report.stability, report.main_table is MainTable.STABILITY) == ((), False)
 
 
 def test_the_terminal_is_sorted_by_time_to_failure():

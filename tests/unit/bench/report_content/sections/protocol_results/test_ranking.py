@@ -14,6 +14,7 @@ from bench.analysis.stats.significance import paired_tests
 from bench.config.profile import load_profile
 from bench.inputs.result_files.saved_imports import save_results
 from bench.report_content.sections.protocol_results.answer import write_protocol_answer
+from bench.report_content.sections.report import MainTable
 from bench.reporting.interchange.data_files import tabulate_comparisons, tabulate_mean_scores
 from bench.reporting.tables.protocol_table import build_protocol_table
 from bench.store.records import StoredScore
@@ -244,14 +245,15 @@ def test_a_metric_with_the_name_of_a_total_keeps_its_rows(tmp_path):
 )
 def test_the_protocol_leads_unless_only_other_metrics_are_chosen(tmp_path, options, leads):
     scores = {model: {**by_metric, "other": np.arange(12.0)} for model, by_metric in PAIR.items()}
-    assert build_report(write_protocol_run(tmp_path / "a", scores), **options).leads_with_protocol == leads
+    report = build_report(write_protocol_run(tmp_path / "a", scores), **options)
+    assert (report.main_table is MainTable.PROTOCOL) == leads
 
 
 def test_table_1_keeps_its_own_ranking(tmp_path):
     scores = {model: dict.fromkeys(("mawe", "scuts", "clip"), by_metric["look"]) for model, by_metric in PAIR.items()}
     report = build_report(write_protocol_run(tmp_path / "a", scores, load_profile("table1").table))
     assert report.protocol.ranking is None
-    assert not report.leads_with_protocol
+    assert report.main_table is not MainTable.PROTOCOL
 
 
 def test_the_published_gain_of_commit_forcing_is_reproduced(tmp_path):
