@@ -3,12 +3,23 @@
 from __future__ import annotations
 
 import inspect
-import os
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
+
+from bench.api_arguments import (
+    Files,
+    Names,
+    build_overrides,
+    check_paths,
+    check_redo,
+    join_selection,
+    path_to_str,
+    split_names,
+    to_strings,
+)
 
 if TYPE_CHECKING:
     from fractions import Fraction
@@ -21,13 +32,6 @@ if TYPE_CHECKING:
     from bench.store.records import Record
     from bench.store.store import Store
     from metrics import Metric, VideoScores
-
-
-Names = str | Sequence[str]
-"""A list of names or titles, in any letter case, or one string in which commas separate them."""
-
-Files = str | Path | Sequence[str | Path]
-"""One path, or a list of paths."""
 
 
 @contextmanager
@@ -127,18 +131,18 @@ def run(
 
     require_supported_platform()
     options = RunOptions(
-        methods=",".join(_split_names(methods)),
+        methods=",".join(split_names(methods)),
         prompts=str(prompts) if isinstance(prompts, int | Path) else prompts,
         profile=str(profile),
-        overrides=_build_overrides(set, executor),
+        overrides=build_overrides(set, executor),
         frames=frames,
         seeds=[seeds] if isinstance(seeds, int) else seeds,
-        metrics=_split_names(metrics),
-        plugins=_to_strings(plugins),
+        metrics=split_names(metrics),
+        plugins=to_strings(plugins),
         out=str(out),
         switch_every=switch_every,
-        score_prompt=_path_to_str(score_prompt),
-        redo=_check_redo(redo),
+        score_prompt=path_to_str(score_prompt),
+        redo=check_redo(redo),
         accept_changes=accept_changes,
         shard=shard,
         reference=reference,
@@ -236,18 +240,18 @@ def score(
 
     if frames is not None and frames < 2:
         raise ConfigError(f"frames={frames}: a score needs 2 frames or more")
-    video_paths = _check_paths(paths)
+    video_paths = check_paths(paths)
     if not video_paths and not isinstance(paths, tuple) and not (manifest or reference):  # A glob may match nothing.
         raise ConfigError("no videos to score: `paths` is empty. To add a metric to stored videos, omit that argument")
     width, height = parse_resolution(size if isinstance(size, str) else "x".join(map(str, size)), "size")
     profile_name = None if profile is None else str(profile)
     options = ScoreOptions(
         paths=video_paths,
-        prompts=_path_to_str(prompts),
+        prompts=path_to_str(prompts),
         manifest=str(manifest),
         method=method,
         title=title,
-        metrics=_split_names(metrics),
+        metrics=split_names(metrics),
         out=str(out) or scoring_folder(profile_name),
         num_frames=frames,
         seams=seams,
@@ -257,16 +261,16 @@ def score(
         flow=flow,
         flow_weights=str(flow_weights),
         cache=cache,
-        overrides=_build_overrides(set, executor),
-        plugins=_to_strings(plugins),
-        redo=_check_redo(redo),
+        overrides=build_overrides(set, executor),
+        plugins=to_strings(plugins),
+        redo=check_redo(redo),
         accept_changes=accept_changes,
         shard=shard,
-        imports=_to_strings(imports),
+        imports=to_strings(imports),
         fps=parse_frame_rate("" if fps is None else str(fps), "fps"),
         switch_every=switch_every,
         names=names,
-        score_prompt=_path_to_str(score_prompt),
+        score_prompt=path_to_str(score_prompt),
         timing=str(timing),
         width=width,
         height=height,
@@ -323,7 +327,8 @@ def report(
     seconds: float | Sequence[float] | None = None,
     title: str = "",
     highlight: str = "",
-    filmstrip: str = "",
+    filmstrip: str | Sequence[str] = (),
+    filmstrip_at: float | Sequence[float] = (),
     review_prompts: int = 0,
     questions: str | Sequence[str] = (),
     all_runs: bool = False,
@@ -370,8 +375,9 @@ def report(
         columns: A table with the column model, whose other columns are added to the main table and the ablation.
             The column cite has BibTeX keys.
         highlight: A model to emphasize in the tables and figures.
-        filmstrip: The prompt to show in `filmstrip.pdf` and `over-time.pdf`: its id, some of its words, or a video's
-            file name.
+        filmstrip: Up to four prompts to show in `filmstrip.pdf`, each by its id, some of its words, or a video's file
+            name. `over-time.pdf` shows the first.
+        filmstrip_at: The seconds at which `filmstrip.pdf` shows frames, such as `[0, 10, 30, 60]`.
         review_prompts: Write `blind-review.zip` and `blind-comparison.zip`, with the videos of this many random
             prompts, for other people to judge. Without it, only the report's page offers these studies.
         questions: Up to five questions that the blind comparison asks about each pair. With `highlight`, it shows only
@@ -385,13 +391,13 @@ def report(
     Raises:
         BenchError: A run cannot be read, a model is unknown, videos have changed, or the report cannot be written.
     """
-    from bench.report_content.sections.report_options import ReportOptions, list_lengths
+    from bench.report_content.sections.report_options import ReportOptions, list_numbers
     from bench.reporting import write_report
     from bench.store.bundles import open_runs
 
     options = ReportOptions(
-        methods=_join_selection(methods),
-        metrics=_join_selection(metrics),
+        methods=join_selection(methods),
+        metrics=join_selection(metrics),
         prompts=str(prompts) if isinstance(prompts, str | Path) else list(prompts),
         by=by,
         tables_only=tables_only,
@@ -400,7 +406,7 @@ def report(
         sort=sort,
         bundle=None if bundle is None else Path(bundle),
         compact=compact,
-        imports=_to_strings(imports),
+        imports=to_strings(imports),
         export=export,
         xlsx=xlsx,
         all_videos=all_videos,
@@ -408,20 +414,20 @@ def report(
         baseline=baseline,
         columns=Path(columns) if columns else None,
         highlight=highlight,
-        filmstrip=filmstrip,
         review_prompts=review_prompts,
-        questions=tuple(_to_strings(questions)),
+        questions=tuple(to_strings(questions)),
         all_runs=all_runs,
         accept_changes=accept_changes,
-        plugins=_to_strings(plugins),
-    ).with_lengths(list_lengths(frames, int), list_lengths(seconds, float))
+        plugins=to_strings(plugins),
+    ).with_lengths(list_numbers(frames, int), list_numbers(seconds, float))
+    options = options.with_filmstrip(to_strings(filmstrip), list_numbers(filmstrip_at, float))
     if profile or names:
         from bench.reporting.result_file_report import write_result_file_report
 
-        return write_result_file_report(str(profile), _to_strings(runs), out, options, names)
-    with open_runs(_to_strings(runs), None if out is None else str(out)) as stores:
+        return write_result_file_report(str(profile), to_strings(runs), out, options, names)
+    with open_runs(to_strings(runs), None if out is None else str(out)) as stores:
         folder = Path(out) if runs and out is not None else None
-        page = write_report(*stores, folder=folder, options=options, inputs=_to_strings(runs))
+        page = write_report(*stores, folder=folder, options=options, inputs=to_strings(runs))
         address = stores[0].upload_report(page)
         return address if "://" in address else Path(address)
 
@@ -470,7 +476,7 @@ def compare(
 
     margin_text = margin if isinstance(margin, str) else ",".join(f"{name}={size}" for name, size in margin.items())
     options = CompareOptions(
-        metrics=_split_names(metrics),
+        metrics=split_names(metrics),
         margins=parse_margins(margin_text, "margin"),
         fail_if_worse=fail_if_worse,
         allow_missing=allow_missing,
@@ -506,7 +512,7 @@ def load(*folders: str | Path, methods: Names = "", all_runs: bool = False) -> S
 
     if not folders:
         raise ConfigError('pass at least one results folder, such as load("results/table1")')
-    return load_scores(folders, _join_selection(methods), warns=True, all_runs=all_runs)
+    return load_scores(folders, join_selection(methods), warns=True, all_runs=all_runs)
 
 
 def _create_first_pass_logger(work: PreparedWork) -> Progress:
@@ -531,69 +537,3 @@ def _log_and_load(store: Store, summary: RunSummary) -> Scores:
     for line in filter(None, (*summary.remarks(), summary.advise_on_broken_videos())):
         log_message(line)
     return load_scores([str(store)], failures=summary.unsaved_failures)
-
-
-def _check_paths(paths: str | Path | Iterable[str | Path]) -> list[str]:
-    """Return the `paths` argument as a list of strings, and reject frames in memory."""
-    from bench.errors import ConfigError
-
-    items = paths if isinstance(paths, Iterable) and not isinstance(paths, str | Path) else [paths]
-    checked = []
-    for item in items.values() if isinstance(items, dict) and "frames" in items else items:
-        if not isinstance(item, str | int | os.PathLike):
-            raise ConfigError(
-                f"score takes the paths of videos, but got a {type(item).__name__}. For frames in memory, use "
-                "metrics.score_frames(frames, fps), or bench.Monitor to also store the scores."
-            )
-        checked.append(str(item))
-    return checked
-
-
-def _check_redo(redo: str) -> str:
-    """Validate and return the `redo` argument."""
-    from bench.errors import ConfigError
-
-    if redo not in ("", "failed", "all", "mixed"):
-        raise ConfigError(f'redo={redo!r}: expected "failed", "all", "mixed" or ""')
-    return redo
-
-
-def _path_to_str(prompts: str | Path | Sequence[str]) -> str | Sequence[str]:
-    return str(prompts) if isinstance(prompts, Path) else prompts
-
-
-def _to_strings(values: Files) -> list[str]:
-    """Return one or several paths or names as a list. Reject a method or metric itself, which no worker could load."""
-    from bench.errors import ConfigError
-
-    if isinstance(values, str):
-        return [values] if values else []
-    items = list(values) if isinstance(values, Iterable) and not isinstance(values, os.PathLike) else [values]
-    for item in items:
-        if isinstance(item, type) or hasattr(item, "generate") or hasattr(item, "begin"):
-            name = item.__name__ if isinstance(item, type) else type(item).__name__
-            raise ConfigError(
-                f"expected a name or a path, but got the class {name}, which other processes cannot load. Save your "
-                "class in a file, in a notebook with `%%writefile mine.py`. Then pass the name in its decorator, and "
-                'plugins="mine.py"'
-            )
-    return [item if isinstance(item, str) else str(item) for item in items]  # `str` gives an enum member's name.
-
-
-def _split_names(names: Names) -> list[str]:
-    from bench._system.console import split_commas
-
-    return split_commas(names) if isinstance(names, str) else _to_strings(names)
-
-
-def _join_selection(names: Names) -> str:
-    """Return names or titles as `report --methods` takes them. A quoted title keeps the spaces after its commas."""
-    return names if isinstance(names, str) else ",".join(_to_strings(names))
-
-
-def _build_overrides(settings: Mapping[str, object] | None, executor: str) -> dict[str, object]:
-    """Combine the arguments `set` and `executor` into overrides of the profile."""
-    from bench.config.profile import merge_overrides, refuse_conflict
-
-    refuse_conflict(merge_overrides(settings or {}), "run.executor", "`executor`", executor or None)
-    return merge_overrides(settings or {}, {"run.executor": executor} if executor else {})

@@ -20,12 +20,12 @@ from bench.cli.options import (
 )
 
 
-def _parse_lengths(
+def _parse_numbers(
     kind: click.IntRange | click.FloatRange, context: click.Context, option: click.Parameter, text: str | None
 ) -> list[float]:
-    """Convert the value of an option that takes one length, or several that are separated by commas."""
-    lengths: list[Any] = [] if text is None else text.split(",")
-    return [kind.convert(length, option, context) for length in lengths]
+    """Convert the value of an option that takes one number, or several that are separated by commas."""
+    numbers: list[Any] = [] if text is None else text.split(",")
+    return [kind.convert(number, option, context) for number in numbers]
 
 
 @click.command(
@@ -117,14 +117,14 @@ def _parse_lengths(
 )
 @click.option(
     "--frames",
-    callback=partial(_parse_lengths, click.IntRange(min=2)),
+    callback=partial(_parse_numbers, click.IntRange(min=2)),
     metavar="N,...",
     help="Compare only the first N frames of each video. The scores come from the stored series. With several "
     "lengths, the protocol's table and paper-table.tex get a block for each.",
 )
 @click.option(
     "--seconds",
-    callback=partial(_parse_lengths, click.FloatRange(min=0, min_open=True)),
+    callback=partial(_parse_numbers, click.FloatRange(min=0, min_open=True)),
     metavar="S,...",
     help="The same in seconds, such as 30,60,120. Use this instead of --frames if the frame rates differ. With "
     "--profile, {seconds} in each path stands for the length, as in 'eval/{seconds}s/*'.",
@@ -165,10 +165,16 @@ def _parse_lengths(
 @click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the tables and figures.")
 @click.option(
     "--filmstrip",
-    default="",
+    multiple=True,
     metavar="PROMPT",
-    help="The prompt to show in filmstrip.pdf and over-time.pdf: its id, some of its words, or a video's file name. "
-    "Default: the first that most models have a video of.",
+    help="A prompt to show in filmstrip.pdf: its id, some of its words, or a video's file name. Repeat it for up to "
+    "four; over-time.pdf shows the first. Default: the first that most models have a video of.",
+)
+@click.option(
+    "--filmstrip-at",
+    callback=partial(_parse_numbers, click.FloatRange(min=0)),
+    metavar="S,...",
+    help="The seconds at which filmstrip.pdf shows frames, such as 0,10,30,60. Default: evenly spread.",
 )
 @grouped_option(
     OUTPUT,
@@ -207,6 +213,8 @@ def report(
     details: bool,
     frames: list[int],
     seconds: list[float],
+    filmstrip: tuple[str, ...],
+    filmstrip_at: list[float],
     **report_options: Any,
 ) -> None:
     """Print Table 1, and write it as an HTML page with curves and previews, and as LaTeX and CSV files.
@@ -226,7 +234,7 @@ def report(
     from bench.store.report_list import list_report_files
 
     folder = Path(out) if runs and out else None
-    options = ReportOptions(**report_options).with_lengths(frames, seconds)
+    options = ReportOptions(**report_options).with_lengths(frames, seconds).with_filmstrip(filmstrip, filmstrip_at)
     screen = detect_screen(details=details)
     if profile or names:
         from bench.reporting.result_file_report import write_result_file_report

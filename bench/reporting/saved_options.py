@@ -18,7 +18,17 @@ from bench.store.report_list import FILE_LIST, read_file_list
 
 FILE_OPTIONS = ("bundle", "columns", "compact", "imports", "plugins")
 
-ADDED_FILE_OPTIONS = ("all_videos", "baseline", "by", "export", "filmstrip", "questions", "review_prompts", "xlsx")
+ADDED_FILE_OPTIONS = (
+    "all_videos",
+    "baseline",
+    "by",
+    "export",
+    "filmstrip",
+    "filmstrip_at",
+    "questions",
+    "review_prompts",
+    "xlsx",
+)
 """The options that add files to a report, or choose their videos."""
 
 
@@ -77,4 +87,6 @@ def _decode_options(fields: Mapping[str, object]) -> ReportOptions:
     kept = {name: value for name, value in fields.items() if name not in FILE_OPTIONS}
     if kept.get("prompts") != SHARED_PROMPTS:
         kept["prompts"] = ""
+    if isinstance(prompt := kept.get("filmstrip"), str):  # A single prompt may be stored without a list.
+        kept["filmstrip"] = [prompt] if prompt else []
     return msgspec.convert(kept, ReportOptions)

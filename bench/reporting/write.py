@@ -3,6 +3,7 @@
 import os
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
@@ -127,8 +128,8 @@ def write_report_files(
     for_paper = report
     if not options.tables_only:
         report = replace(add_series_errors(report), original=for_paper)
-    filmstrip_videos = choose_filmstrip_videos(arrange_for_figures(report), options.filmstrip)
-    curves = _select_filmstrip_curves(report, filmstrip_videos, loaded, options)
+    strips = _choose_filmstrips(arrange_for_figures(report), options.filmstrip)
+    curves = _select_filmstrip_curves(report, strips[0], loaded, options)
 
     with lock_report_folder(path):  # The bundle copies the report's files, so it needs the lock too.
         with ReportFolder(path) as folder:
@@ -152,10 +153,10 @@ def write_report_files(
             with explain_missing_glyphs(row.title for row in report.rows):
                 progress.show_step("figures")
                 figures = draw_plots(report, tables, folder)
-                videos = _write_videos(report, filmstrip_videos, options, folder, progress)
+                videos = _write_videos(report, [*chain(*strips)], options, folder, progress)
                 progress.show_step("filmstrips and the page")
                 draw_sheets(arrange_for_figures(report), videos.previews, folder)
-                draw_filmstrip(arrange_for_figures(report), filmstrip_videos, curves, videos.previews, folder)
+                draw_filmstrip(arrange_for_figures(report), strips, curves, videos.previews, folder, options)
 
             # 4. Write the page, which links to all of them.
             for_page = arrange_for_display(report)
@@ -217,6 +218,12 @@ def draw_plots(report: Report, tables: Mapping[str, pd.DataFrame], folder: Repor
     if report.stability:
         figures["survival"] = draw_survival(for_figures, folder)
     return figures
+
+
+def _choose_filmstrips(report: Report, prompts: Sequence[str]) -> list[list[Record]]:
+    """Return the videos of each distinct prompt of `--filmstrip`, or else of the default prompt, which may be none."""
+    strips = [choose_filmstrip_videos(report, prompt) for prompt in prompts or [""]]
+    return [videos for position, videos in enumerate(strips) if videos not in strips[:position]]
 
 
 def _select_filmstrip_curves(

@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 from pathlib import Path
+from unittest.mock import patch
 
 import pandas as pd
 import pytest
@@ -12,6 +13,7 @@ import bench
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting.saved_options import read_saved_options
+from bench.store.report_list import FILE_LIST
 from tests.conftest import REPOSITORY
 from tests.support.curve_runs import make_video
 from tests.support.protocol_runs import import_long_results, write_unscored_run
@@ -90,9 +92,34 @@ def test_tables_only_writes_the_same_bytes_and_deletes_nothing(run_command):
 
 
 @pytest.mark.usefixtures("workdir")
+def test_the_prompts_and_times_of_the_filmstrip_are_saved(run_command):
+    write_tagged_run()
+    with patch("bench.reporting.write.choose_filmstrip_videos", return_value=[]):
+        run_command("report run --filmstrip p --filmstrip 'a fox, running' --filmstrip-at 2.5,0,2.5 --tables-only")
+        saved = read_saved_options(Path("run/report"))
+        assert (saved.filmstrip, saved.filmstrip_at) == (("p", "a fox, running"), (0, 2.5))
+        bench.report("run", filmstrip="a fox, running", tables_only=True)
+    saved = read_saved_options(Path("run/report"))
+    assert (saved.filmstrip, saved.filmstrip_at) == (("a fox, running",), (0, 2.5))
+
+
+@pytest.mark.parametrize(("stored", "prompts"), [("", ()), ("a fox", ("a fox",))])
+def test_a_stored_filmstrip_prompt_without_a_list_is_read(tmp_path, stored, prompts):
+    (tmp_path / FILE_LIST).write_text(json.dumps({"files": {}, "title": "Mine", "filmstrip": stored}))
+    saved = read_saved_options(tmp_path)
+    assert (saved.title, saved.filmstrip) == ("Mine", prompts)
+
+
+@pytest.mark.usefixtures("workdir")
 @pytest.mark.parametrize(
     ("options", "advice"),
-    [({"prompts": "1"}, "Write them into a file"), ({"tables_only": True, "bundle": "a.zip"}, "Omit one")],
+    [
+        ({"prompts": "1"}, "Write them into a file"),
+        ({"tables_only": True, "bundle": "a.zip"}, "Omit one"),
+        ({"filmstrip": [*"abcde"]}, "at most 4"),
+        ({"filmstrip_at": [0, -1]}, "--filmstrip-at -1"),
+        ({"filmstrip_at": "0,nan"}, "--filmstrip-at nan"),
+    ],
 )
 def test_an_option_that_cannot_work_is_refused_with_advice(options, advice):
     with pytest.raises(ConfigError, match=advice):

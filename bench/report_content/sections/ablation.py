@@ -121,13 +121,10 @@ def _list_columns(
         named = list_selected_names(selection, list_column_titles(report.info)) - shown
         metrics = [column for column in metrics if column_metric(column.name) in named]
         drift = ()  # The protocol's table has it.
+    elif not selection and report.main_table is MainTable.TABLE_1:
+        metrics = list(find_table_1_columns(report.results, report.columns))
     elif not selection:
-        ranking_metrics = [column for column in metrics if column.better != "neither"]
-        metrics = (
-            list(find_table_1_columns(report.results, report.columns))
-            if report.main_table is MainTable.TABLE_1
-            else ranking_metrics
-        )
+        metrics = [column for column in metrics if column.better != "neither"]
 
     results = report.drift.results if report.drift else report.results
     table = results.scores_with({column_reading(column.name) for column in (*metrics, *drift)})

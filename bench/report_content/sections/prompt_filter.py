@@ -22,7 +22,7 @@ from bench.report_content.sentences.phrases import format_model_list
 from bench.store.cell_names import get_key, get_method
 from bench.store.records import Record
 
-REPEATED_OPTIONS = {"imports": "--import", "plugins": "--plugin"}
+REPEATED_OPTIONS = {"imports": "--import", "plugins": "--plugin", "questions": "--question", "filmstrip": "--filmstrip"}
 """The fields of `ReportOptions` whose option is given once per value."""
 
 
@@ -185,6 +185,8 @@ def _format_options(options: ReportOptions) -> list[str]:
             words += [word for item in value for word in (REPEATED_OPTIONS[field.name], item)]
         elif field.name in ("frames", "seconds"):
             words += [option, ",".join(f"{length:g}" for length in (*(options.shorter_lengths or ()), value))]
+        elif field.name == "filmstrip_at":
+            words += [option, ",".join(f"{time:g}" for time in value)]
         else:
             words += [option] if value is True else [option, str(value)]
     return words

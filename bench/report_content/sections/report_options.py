@@ -1,5 +1,6 @@
 """The options of a report, and the column and the frames that they select."""
 
+import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -18,12 +19,15 @@ from metrics.names import find_name
 SHARED_PROMPTS = "shared"
 """The value of `--prompts` that selects the prompts that all models have."""
 
+MAX_FILMSTRIP_PROMPTS = 4
+
 
 @dataclass(frozen=True, kw_only=True)
 class ReportOptions:
     """The options of `bench.report`, which documents them. Lists of names are comma-separated strings.
 
     Of several lengths, `frames` or `seconds` has the longest, and `shorter_lengths` has the others. See `with_lengths`.
+    `with_filmstrip` checks `filmstrip` and `filmstrip_at`, whose seconds are distinct and ascending.
     """
 
     methods: str = ""
@@ -44,7 +48,8 @@ class ReportOptions:
     title: str = ""
     baseline: str = ""
     highlight: str = ""
-    filmstrip: str = ""
+    filmstrip: tuple[str, ...] = ()
+    filmstrip_at: tuple[float, ...] = ()
     frames: int | None = None
     seconds: float | None = None
     review_prompts: int = 0
@@ -83,17 +88,32 @@ class ReportOptions:
             self, frames=max(frames, default=None), seconds=max(seconds, default=None), shorter_lengths=shorter or None
         )
 
+    def with_filmstrip(self, prompts: Sequence[str], seconds: Sequence[float]) -> ReportOptions:
+        """Return these options with the prompts of the filmstrip, and its times in any order.
 
-def list_lengths[Length: (int, float)](lengths: Length | Iterable[Length] | None, kind: type[Length]) -> list[Length]:
-    """Return the lengths that `bench.report` was given: none, a number, several numbers, or a text such as "30,60"."""
-    if isinstance(lengths, str):
-        try:
-            return [kind(length) for length in lengths.split(",")]
-        except ValueError:
+        Raises:
+            ConfigError: There are too many prompts, or a time is invalid.
+        """
+        distinct = tuple(dict.fromkeys(filter(None, prompts)))
+        if len(distinct) > MAX_FILMSTRIP_PROMPTS:
             raise ConfigError(
-                f"the lengths {lengths!r} are invalid. Pass a list of numbers, such as [30, 60]"
-            ) from None
-    return [] if lengths is None else np.ravel(np.array(lengths)).tolist()
+                f"--filmstrip: got {len(distinct)} prompts, but the figure shows at most {MAX_FILMSTRIP_PROMPTS}. "
+                "Show the others in a second report, with its own --out"
+            )
+        for time in seconds:
+            if not isinstance(time, int | float) or not 0 <= time < math.inf:
+                raise ConfigError(f"--filmstrip-at {time}: expected seconds from the video's start, such as 0,10,30,60")
+        return replace(self, filmstrip=distinct, filmstrip_at=tuple(sorted(set(map(float, seconds)))))
+
+
+def list_numbers[Number: (int, float)](numbers: Number | Iterable[Number] | None, kind: type[Number]) -> list[Number]:
+    """Return the lengths or times that `bench.report` was given: none, a number, several, or a text such as "30,60"."""
+    if isinstance(numbers, str):
+        try:
+            return [kind(number) for number in numbers.split(",")]
+        except ValueError:
+            raise ConfigError(f"{numbers!r} is invalid. Pass a list of numbers, such as [30, 60]") from None
+    return [] if numbers is None else np.ravel(np.array(numbers)).tolist()
 
 
 def find_sort_name(sort: str, results: Results, reading: str) -> str:

@@ -24,6 +24,7 @@ from bench.config.provenance import current_release
 from bench.errors import ConfigError, StoreError
 from bench.inputs.extra_columns import ID_COLUMN, VALUE_SEPARATOR
 from bench.report_content.sections.report import Report
+from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting.figures.frames_over_time import OVER_TIME_FILE, TimeAxis, VideoCurves, draw_over_time
 from bench.reporting.figures.model_labels import count_lines, wrap_label
 from bench.reporting.figures.saving import save_pdf
@@ -159,12 +160,19 @@ def choose_times(ends: Sequence[float], count: int, *, whole: bool = False) -> l
 
 
 def draw_filmstrip(
-    report: Report, videos: Sequence[Record], curves: VideoCurves | None, previews: Previews, folder: ReportFolder
+    report: Report,
+    strips: Sequence[Sequence[Record]],
+    curves: VideoCurves | None,
+    previews: Previews,
+    folder: ReportFolder,
+    options: ReportOptions,
 ) -> None:
     """Write `filmstrip.pdf` and, if the videos have `curves`, `over-time.pdf`. Each video is decoded once for both.
 
-    Times are frame numbers if a video has no frame rate. A shorter video's row ends early.
+    Times are frame numbers if a video has no frame rate. A shorter video's row ends early. `strips` has the videos
+    of each prompt.
     """
+    videos = strips[0]
     if not videos:
         return
     fingerprint = _hash_remote_inputs(report, videos, curves)

@@ -45,7 +45,8 @@ def build_page_tables(report: Report, with_failures: Collection[str] = ()) -> di
 
 
 def _build_video_tables(report: Report) -> dict[str, list[Table]]:
-    has_scorecard = report.scorecard.shows_failures if report.main_table is MainTable.TABLE_1 else True
+    has_table_1 = report.main_table is MainTable.TABLE_1
+    has_scorecard = report.scorecard.shows_failures if has_table_1 else True
     if report.main_table is MainTable.PROTOCOL:
         has_scorecard = any(map(is_time_to_failure, report.columns))
     main_columns, other_columns = split_columns(report)
@@ -54,9 +55,7 @@ def _build_video_tables(report: Report) -> dict[str, list[Table]]:
         "scorecard": [build_scorecard_table(report)] if has_scorecard else [],
         "review": build_review_tables(report),
         "first_seconds": build_first_seconds_tables(report),
-        "scores": []
-        if report.main_table is MainTable.TABLE_1
-        else [build_scores_table(report, main_columns, detailed=True)],
+        "scores": [] if has_table_1 else [build_scores_table(report, main_columns, detailed=True)],
         "other_scores": [replace(table, title="More scores") for table in other_scores],
         "segments": build_prompt_segment_tables(report, detailed=True),
         "costs": build_cost_tables(report),

@@ -61,11 +61,9 @@ def _build_main_table(block: Report, report: Report) -> Table:
     """Return the kind of table with which `report` opens. A block has no published rows, which cover all prompts."""
     if report.main_table is MainTable.PROTOCOL:
         return build_protocol_table(block)
-    return (
-        build_paper_table_1(block)
-        if report.main_table is MainTable.TABLE_1 and block.main_table is MainTable.TABLE_1
-        else build_paper_table(block)
-    )
+    if report.main_table is MainTable.TABLE_1 and block.main_table is MainTable.TABLE_1:
+        return build_paper_table_1(block)
+    return build_paper_table(block)
 
 
 def _name_block(category: Category) -> str:

@@ -50,9 +50,9 @@ def format_partial_table_1(store: Store, methods: Collection[str], screen: Scree
     if not present:
         return ""
     report = build_run_report(select_trial(load_results([store], Selection(methods=",".join(present))), trial))
-    return (
-        to_text([build_table_1(without_hidden_notes(report))], screen) if report.main_table is MainTable.TABLE_1 else ""
-    )
+    if report.main_table is not MainTable.TABLE_1:
+        return ""
+    return to_text([build_table_1(without_hidden_notes(report))], screen)
 
 
 class InterimSummary:

@@ -47,7 +47,7 @@ def make_contest(prompts):
 
 @pytest.fixture(scope="module")
 def paper(store, tmp_path_factory):
-    options = ReportOptions(title="Our <study>", highlight="Beta", filmstrip="OTTER")
+    options = ReportOptions(title="Our <study>", highlight="Beta", filmstrip=("OTTER",))
     return write_report(store, folder=tmp_path_factory.mktemp("paper"), options=options).parent
 
 
@@ -147,7 +147,7 @@ def test_bold_title_of_a_panel_stays_inside_the_figure(tmp_path, monkeypatch):
 def test_filmstrip_shows_the_frames_at_its_time_labels(store, tmp_path, monkeypatch, blank_figures):
     figures = []
     monkeypatch.setattr(filmstrip, "save_pdf", lambda figure, *_, **__: figures.append(figure))
-    write_report(store, folder=tmp_path, options=ReportOptions(filmstrip="otter", methods="beta=Ours,alpha"))
+    write_report(store, folder=tmp_path, options=ReportOptions(filmstrip=("otter",), methods="beta=Ours,alpha"))
     (axes,) = figures[0].axes
     prompt, first, second, *times = (text.get_text() for text in axes.texts)
     assert (prompt, first, second, times[0], times[-1]) == ("“An otter”", "Ours", "Alpha", "0 s", "11.5 s")
@@ -174,8 +174,8 @@ def test_filmstrip_accepts_the_ids_of_a_prompt_list(store, capsys):
 @pytest.mark.parametrize(
     ("option", "message"),
     [
-        ({"filmstrip": "a zebra"}, r"matches no prompts.*otter \(An otter\)"),
-        ({"filmstrip": "a"}, "matches 3 prompts"),
+        ({"filmstrip": ("otter", "a zebra")}, r"matches no prompts.*otter \(An otter\)"),
+        ({"filmstrip": ("a",)}, "matches 3 prompts"),
         ({"highlight": "omega"}, "unknown model. Available: Alpha, Beta"),
     ],
 )

@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.api import _build_overrides
+from bench.api_arguments import build_overrides
 from bench.errors import ConfigError
 from bench.planning.prepare import prepare_run
 from bench.planning.run_options import RunOptions
@@ -83,4 +83,4 @@ def test_score_refuses_a_setting_that_it_ignores_or_that_conflicts(run_command, 
 @pytest.mark.parametrize(("executor", "is_ignored"), [("serial", True), ("processes", False), ("", False)])
 def test_python_functions_refuse_an_overridden_executor(executor, is_ignored):
     with expect_refusal("run.executor", is_ignored):
-        _build_overrides({"run.executor": "processes"}, executor)
+        build_overrides({"run.executor": "processes"}, executor)

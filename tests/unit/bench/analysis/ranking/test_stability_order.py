@@ -188,7 +188,7 @@ def test_no_model_is_praised_for_a_guard_metric(stability):
 def test_videos_without_a_frame_rate_have_no_survival_curve():
     info, records = stability_run(VIDEOS)
     report = make_report(info, [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records])
-    assert (report.stability, report.main_table is MainTable.STABILITY) == ((), False)
+    assert (report.stability, report.main_table) == ((), MainTable.SCORES)
 
 
 def test_the_terminal_is_sorted_by_time_to_failure():
