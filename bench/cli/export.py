@@ -1,4 +1,4 @@
-"""The `export` command: write the generated videos of a run as MP4 files."""
+"""The `export` command: write the videos of a run as MP4 files."""
 
 from contextlib import closing
 from pathlib import Path
@@ -14,7 +14,11 @@ from bench.errors import ConfigError, StoreError
 @click.command(
     cls=Command,
     short_help="Write the generated videos as MP4 files.",
-    examples=["export results/table1 --out videos", "export results/table1 --methods ours --lossless --out exact"],
+    examples=[
+        "export results/table1 --out videos",
+        "export results/table1 --methods ours --lossless --out exact",
+        "export results/scores --side-by-side --methods base,ours=Ours --out project-page",
+    ],
 )
 @click.argument("run", required=False)
 @click.option("--out", required=True, metavar="DIR", help="The output directory.")
@@ -26,7 +30,14 @@ from bench.errors import ConfigError, StoreError
     is_flag=True,
     help="Instead of the videos, write the shared first chunks without loss, and their last frames as PNG files.",
 )
-def export(run: str | None, out: str, methods: str, prompts: str, lossless: bool, first_chunks: bool) -> None:
+@click.option(
+    "--side-by-side",
+    is_flag=True,
+    help="For viewing, write one file per prompt and seed, with the models in a grid. Also takes videos from `score`.",
+)
+def export(
+    run: str | None, out: str, methods: str, prompts: str, lossless: bool, first_chunks: bool, side_by_side: bool
+) -> None:
     """Write the videos that the report of RUN counts as MODEL/PROMPT-INDEX.mp4.
 
     RUN defaults to the latest folder under results/. To resume, repeat the command.
@@ -38,12 +49,19 @@ def export(run: str | None, out: str, methods: str, prompts: str, lossless: bool
     from bench.store.run_to_report import find_run_to_report
     from bench.store.store import open_store
 
+    if side_by_side and (lossless or first_chunks):
+        other = "--lossless" if lossless else "--first-chunks"
+        raise ConfigError(f"--side-by-side cannot be combined with {other}. Run a separate export for each")
     require_local_output(out)
     run = run or str(find_run_to_report(Path("results")))
     if is_bundle(run) or is_unpacked_bundle(store := open_store(run)):
-        raise ConfigError(f"{escape_text(run)}: a bundle has no videos. Pass the results folder that `run` wrote")
+        raise ConfigError(f"{escape_text(run)}: a bundle has no videos. Pass the results folder that it was made from")
     with closing(StepProgress("reading the results")) as progress:
-        if first_chunks:
+        if side_by_side:
+            from bench.export.side_by_side.write import export_side_by_side
+
+            summary = export_side_by_side(store, Path(out), methods, prompts, progress)
+        elif first_chunks:
             summary = export_first_chunks(store, Path(out), methods, prompts, progress)
         else:
             summary = export_videos(store, Path(out), methods, prompts, progress, lossless=lossless)
@@ -53,7 +71,7 @@ def export(run: str | None, out: str, methods: str, prompts: str, lossless: bool
         print_output(f"{escape_text(out)}: {count_noun(num_videos, noun)} exported{kept}.")
         if first_chunks:
             print_output(f"{FIRST_CHUNKS_FOLDER}/{MANIFEST_FILE} has their prompts, seeds and last frames.")
-        else:
+        elif not side_by_side:
             print_output(f"Their prompts are in {MANIFEST_FILE} for `score`, and in MODEL{PROMPTS_SUFFIX} for VBench.")
     if summary.errors:
         problem = f"{count_noun(len(summary.errors), noun)} could not be exported. Fix the causes, and export again:"

@@ -7,12 +7,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from bench._system.console import to_one_line
-from bench.analysis.ranking.rows import TableRow
 from bench.reporting.figures.style import FONT_SIZE, escape_label
 
 if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
+
+    from bench.analysis.ranking.rows import TableRow
 
 LINE_BREAKS = (r"(?<= )", r"(?<=[=,/])", r"(?<=_)|(?<=[^\W\d]-)(?=[^\W\d])", r"")
 """Where a label may break, from best to worst. A later pattern applies only to a part that is wider than a line."""

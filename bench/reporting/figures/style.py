@@ -17,13 +17,14 @@ from numpy.typing import ArrayLike
 
 from bench._system.console import abbreviate, log_message, to_one_line
 from bench.analysis.protocols.published_table_1 import find_published_row
-from bench.analysis.ranking.rows import TableRow
-from bench.report_content.sections.report import Report
 from bench.store.run_info import generated_methods
 from metrics.api import MetricInfo
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # `export` draws titles, and would take longer with pandas.
     from matplotlib.figure import Figure
+
+    from bench.analysis.ranking.rows import TableRow
+    from bench.report_content.sections.report import Report
 
 COLUMN_WIDTH, TEXT_WIDTH = 3.25, 6.875
 """The widths of one column and of both columns in inches, as in the templates of CVPR and ICML."""
