@@ -205,7 +205,7 @@ class VideoCrafterModel(LatentVideoModel):
     Attributes:
         encoders: Location of a folder with OpenCLIP ViT-H's `tokenizer/`, `text_encoder/` and `image_encoder/`.
             I2VGen-XL's repository holds the same frozen encoders in transformers' format. `variant` applies to them.
-        text_fill: Padding token for short prompts, one of `generators.pipelines.TEXT_FILLS`. OpenCLIP pads with 0.
+        text_fill: One of `generators.pipelines.TEXT_FILLS`. "zero" tokenizes and pads prompts as OpenCLIP does.
         vae: Location of an autoencoder folder; empty for `vae/` in the weights folder.
     """
 

@@ -24,6 +24,7 @@ from generators.offloading import GpuSlot
 from generators.pipelines import (
     ImageVaeSettings,
     check_steps,
+    clean_prompts_with_ftfy,
     cpu_generator,
     limit_vae_memory,
     load_pipeline,
@@ -124,6 +125,7 @@ class FirstChunk(ImageVaeSettings):
         from diffusers import TextToVideoSDPipeline
 
         pipeline = load_pipeline(TextToVideoSDPipeline, resolve_weights(self.weights, self.weights_dir), self)
+        clean_prompts_with_ftfy(pipeline.tokenizer)
         use_scheduler(pipeline, self.scheduler)
         limit_vae_memory(pipeline.vae, self)
         move_to_device(pipeline, self)

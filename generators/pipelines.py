@@ -16,10 +16,10 @@ from difflib import get_close_matches
 from functools import cache
 from pathlib import Path
 from types import MethodType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from generators.frames import require_finite_decoding
-from generators.load_times import loading_weights
+from generators.load_times import loading_weights, timed_imports
 from generators.missing_keys import require_all_keys
 from generators.weights import MissingWeightsError
 from generators.weights.integrity import WEIGHT_EXTENSIONS
@@ -27,11 +27,14 @@ from generators.weights.quantization import check_quantization
 
 if TYPE_CHECKING:
     import torch
+    from tokenizers import NormalizedString
 
 DTYPES = ("float32", "float16", "bfloat16")
 OFFLOADS = ("none", "model", "sequential")
 TEXT_FILLS = ("zero", "tokenizer")
-"""Options for padding short prompts: with token 0, as open_clip does, or with the tokenizer's padding token."""
+"""Options for tokenizing prompts: as open_clip does, which pads with 0, or with the tokenizer beside the weights."""
+CLIP_VOCABULARY_SIZE = 49408
+"""The vocabulary of every pretrained CLIP text encoder. The toy models have a small one of their own."""
 
 
 @dataclass(kw_only=True)
@@ -394,6 +397,30 @@ def find_scheduler_class(scheduler: str | type, settings: Mapping[str, object]) 
     return scheduler_class
 
 
+class _FtfyNormalizer:
+    """A normalizer for the `tokenizers` library that repairs text with ftfy and converts it to lowercase."""
+
+    def normalize(self, text: NormalizedString) -> None:
+        from ftfy import fix_text
+        from tokenizers import Regex
+
+        text.replace(Regex(r"[\s\S]+"), fix_text(text.normalized).lower())
+
+
+def clean_prompts_with_ftfy(tokenizer: Any) -> None:
+    """Make a pretrained CLIP tokenizer repair curly quotes, ligatures and HTML entities, as in transformers 4.
+
+    Cleaning the prompt beforehand would give other ids, because the tokenizer first splits it at special tokens, and
+    ModelScope's "!" is one. A toy tokenizer is left unchanged.
+
+    Source: transformers 4.39.3, which StreamingT2V requires, `CLIPTokenizer._tokenize`.
+    """
+    from tokenizers.normalizers import Normalizer
+
+    if tokenizer.vocab_size == CLIP_VOCABULARY_SIZE:
+        tokenizer.backend_tokenizer.normalizer = Normalizer.custom(_FtfyNormalizer())
+
+
 def clip_token_ids(tokenizer: Any, texts: Sequence[str], fill: str, length: int = 0) -> torch.Tensor:
     """Return the token ids [N, L] of `texts`, truncated or padded to `length` (by default the tokenizer's maximum).
 
@@ -401,9 +428,17 @@ def clip_token_ids(tokenizer: Any, texts: Sequence[str], fill: str, length: int 
     padding token affects the result. A converted tokenizer may pad with a different token than the encoder was trained
     with. `fill`, one of `TEXT_FILLS`, selects the token.
 
-    Source: mlfoundations/open_clip, src/open_clip/tokenizer.py (rows of zeros that the text is written into).
+    With "zero", open_clip itself tokenizes for a pretrained encoder. A converted tokenizer would read "!" as padding.
+
+    Source: `open_clip.tokenize` in the text encoders of VGen, DynamiCrafter, FreeNoise and StreamingT2V's refiner.
     """
     length = length or tokenizer.model_max_length
+    if fill == "zero" and tokenizer.vocab_size == CLIP_VOCABULARY_SIZE:
+        with timed_imports():
+            import open_clip
+
+        return cast("torch.Tensor", open_clip.tokenize(list(texts), length))
+    clean_prompts_with_ftfy(tokenizer)
     encoded = tokenizer(list(texts), padding="max_length", max_length=length, truncation=True, return_tensors="pt")
     ids: torch.Tensor = encoded.input_ids
     return ids.masked_fill(encoded.attention_mask == 0, 0) if fill == "zero" else ids

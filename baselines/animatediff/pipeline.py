@@ -15,7 +15,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from generators.pipelines import ImageVaeSettings, limit_vae_memory, load_network, load_pipeline, use_scheduler
+from generators.pipelines import (
+    ImageVaeSettings,
+    clean_prompts_with_ftfy,
+    limit_vae_memory,
+    load_network,
+    load_pipeline,
+    use_scheduler,
+)
 from generators.weights import MissingWeightsError, resolve_weights
 
 if TYPE_CHECKING:
@@ -79,6 +86,7 @@ def load_animatediff(pipeline_class: Any, settings: AnimateDiffSettings, extra: 
     pipeline = load_pipeline(
         pipeline_class, resolve_weights(settings.weights, settings.weights_dir), settings, networks
     )
+    clean_prompts_with_ftfy(pipeline.tokenizer)
     if settings.per_frame_norm:
         for network in (pipeline.unet, *extra.values()):
             use_frame_norm(network)

@@ -54,7 +54,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
     Attributes:
         weights: Location of an `I2VGenXLPipeline` folder.
         text_tower: Location of a folder with `tokenizer/` and `text_encoder/`; empty for those in `weights`.
-        text_fill: Padding token for short prompts, one of `generators.pipelines.TEXT_FILLS`. OpenCLIP pads with 0.
+        text_fill: One of `generators.pipelines.TEXT_FILLS`. "zero" tokenizes and pads prompts as OpenCLIP does.
         image_tower: Location of a folder with `feature_extractor/` and `image_encoder/`; empty for those in `weights`.
         vae: Location of an autoencoder folder; empty for the one in `weights`.
         scheduler: Class name of a diffusers scheduler; empty for the one in `weights` (DDIM).

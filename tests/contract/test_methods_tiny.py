@@ -1,5 +1,6 @@
 """End-to-end tests of the baselines on tiny random models, stored in the layout of the pretrained checkpoints."""
 
+import shutil
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -21,7 +22,7 @@ from generators.frames import to_frames
 from generators.seeds import chunk_seed
 from generators.streaming_t2v.method import StreamingT2V
 from generators.weights import MissingWeightsError
-from tests.support.models.tiny_networks import autoencoder, text_encoder, tokenizer
+from tests.support.models.tiny_networks import autoencoder, pretrained_tokenizer, text_encoder, tokenizer
 
 SIZE = 16
 
@@ -555,3 +556,36 @@ def test_freenoise_decodes_in_chunks(animatediff: Path, videocrafter: Path) -> N
         unchunked = run(make(folder), make_request(), first_chunk())
         chunked = run(make(folder, decode_chunk_size=3), make_request(), first_chunk())
         assert np.abs(unchunked.astype(int) - chunked.astype(int)).max() <= 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("build", "weights", "exclamation_mark"),
+    [
+        (naive, "text_to_video", 0),
+        (sparsectrl, "animatediff", 0),
+        (freenoise_animatediff, "animatediff", 0),
+        (i2vgen_xl, "i2vgen", 256),
+        (freenoise_videocrafter, "videocrafter", 256),
+    ],
+)
+def test_both_prompts_reach_a_pretrained_text_encoder_as_in_the_original(
+    build: Any, weights: str, exclamation_mark: int, request: pytest.FixtureRequest, tmp_path: Path
+) -> None:
+    from torch.nn.modules.module import register_module_forward_pre_hook
+
+    folder = shutil.copytree(request.getfixturevalue(weights), tmp_path / "weights")
+    (tokenizer_folder,) = folder.rglob("tokenizer")
+    pretrained_tokenizer(pad_token="!").save_pretrained(tokenizer_folder)
+    text_encoder(vocab_size=49408).save_pretrained(tokenizer_folder.with_name("text_encoder"))
+    seen: set[tuple[int, ...]] = set()
+
+    def record(layer: Any, inputs: Any) -> None:
+        if getattr(layer, "num_embeddings", 0) == 49408:
+            seen.update(tuple(ids[1 : ids.index(49407)]) for ids in inputs[0].tolist())
+
+    with register_module_forward_pre_hook(record):
+        method = build(folder, negative_prompt="A \ufb01eld")
+        run(method, make_request("A child\u2019s kite!", num_frames=17), first_chunk())
+    seen.discard(())  # FreeNoise in diffusers also encodes an empty prompt, which it does not use.
+    assert seen == {(320, 2913, 568, 19867, exclamation_mark), (320, 1570)}

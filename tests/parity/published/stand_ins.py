@@ -44,6 +44,8 @@ class EncodedText:
 class Tokenizer:
     """A tokenizer that turns a whole text into one token."""
 
+    vocab_size = 0  # It is not CLIP's vocabulary, so open_clip does not replace it.
+
     def __init__(self):
         self.texts = [NULL_PROMPT, "<padding>"]
 

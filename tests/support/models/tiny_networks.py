@@ -12,12 +12,23 @@ def tokenizer() -> Any:
     return CLIPTokenizer(vocab={word: i for i, word in enumerate(words)}, merges=[], model_max_length=77)
 
 
-def text_encoder() -> Any:
+def pretrained_tokenizer(pad_token: str) -> Any:
+    """Return CLIP's real tokenizer. Those that were converted from open_clip pad with "!"."""
+    from open_clip import SimpleTokenizer
+    from transformers import CLIPTokenizer
+
+    original = SimpleTokenizer()
+    words = [*list(original.encoder)[:-2], "<|startoftext|>", "<|endoftext|>"]
+    vocabulary = {word: i for i, word in enumerate(words)}
+    return CLIPTokenizer(vocab=vocabulary, merges=list(original.bpe_ranks), pad_token=pad_token, model_max_length=77)
+
+
+def text_encoder(vocab_size: int = 514) -> Any:
     from transformers import CLIPTextConfig, CLIPTextModel
 
     return CLIPTextModel(
         CLIPTextConfig(
-            vocab_size=514, hidden_size=32, intermediate_size=64, num_attention_heads=4, num_hidden_layers=3,
+            vocab_size=vocab_size, hidden_size=32, intermediate_size=64, num_attention_heads=4, num_hidden_layers=3,
             max_position_embeddings=77, bos_token_id=512, eos_token_id=513, pad_token_id=513, projection_dim=32,
         )
     )  # fmt: skip
