@@ -1,4 +1,4 @@
-"""The filmstrip for a paper: the frames of one prompt at the same times, in one row per model."""
+"""The filmstrip for a paper: the frames of some prompts at the same times, in one row per model."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import math
 import statistics
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 from pathlib import PurePath
@@ -15,7 +16,6 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 from av import VideoFrame
-from PIL import Image
 
 from bench._system.console import escape_text, log_message, to_one_line
 from bench._system.resources import count_usable_cores
@@ -25,6 +25,8 @@ from bench.errors import ConfigError, StoreError
 from bench.inputs.extra_columns import ID_COLUMN, VALUE_SEPARATOR
 from bench.report_content.sections.report import Report
 from bench.report_content.sections.report_options import ReportOptions
+from bench.report_content.sentences.scope import describe_toys
+from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.frames_over_time import OVER_TIME_FILE, TimeAxis, VideoCurves, draw_over_time
 from bench.reporting.figures.model_labels import count_lines, wrap_label
 from bench.reporting.figures.saving import save_pdf
@@ -36,8 +38,9 @@ from bench.reporting.figures.style import (
     escape_label,
     paper_style,
 )
+from bench.reporting.figures.wide_filmstrip import WideFilmstrip, shrink_frame
 from bench.reporting.folder import ReportFolder
-from bench.reporting.html.previews import Previews, decode_scored_frames
+from bench.reporting.html.previews import PREVIEW_SIDE, Previews, decode_scored_frames
 from bench.reporting.html.transcode import decode_plain_video
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
@@ -61,7 +64,11 @@ LABEL_HEIGHT, GAP = 0.15, 0.025
 PROMPT_LINE_LENGTH, MAX_PROMPT_LINES = 56, 4
 """A longer prompt is shortened."""
 
-DPI = 400
+NUM_WIDE_FRAMES = 5
+"""The default number of frames per row if there are several prompts."""
+
+FRAME_PIXELS = (260, 400)
+"""The largest width and height of a frame in the one-column filmstrip and in `over-time.pdf`."""
 
 
 def choose_filmstrip_videos(report: Report, prompt: str) -> list[Record]:
@@ -159,6 +166,28 @@ def choose_times(ends: Sequence[float], count: int, *, whole: bool = False) -> l
     return sorted(set(times.tolist()))
 
 
+def format_filmstrip_comment(report: Report, strips: Sequence[Sequence[Record]], options: ReportOptions) -> str:
+    """Return the LaTeX that includes `filmstrip.pdf` with its caption, as a comment. It is "" without any video."""
+    videos = [video for strip in strips for video in strip]
+    if not videos:
+        return ""
+    prompts = f"each of {len(strips)} prompts" if len(strips) > 1 else "the same prompt"
+    sentences = [f"Frames of one video per model for {prompts}."]
+    if len({video.num_frames / video.fps for video in videos}) > 1 or options.filmstrip_at:
+        sentences.append("A row ends with its video.")
+    rows = [row for row in report.rows if any(video.method == row.method for video in videos)]
+    caption = " ".join(filter(None, [*sentences, describe_toys(rows, [], videos)]))
+    environment = "figure*" if _is_wide(strips, options) else "figure"
+    graphics = rf"\includegraphics{{{PurePath(FILMSTRIP_FILE).stem}}}"
+    snippet = rf"% \begin{{{environment}}} \centering {graphics} \caption{{...}} \end{{{environment}}}"
+    return f"{format_caption_comment(caption, FILMSTRIP_FILE)}{snippet}\n"
+
+
+def _is_wide(strips: Sequence[Sequence[Record]], options: ReportOptions) -> bool:
+    """Return whether `filmstrip.pdf` spans two columns, given the videos of each of its prompts."""
+    return len(strips) > 1 or bool(options.filmstrip_at)
+
+
 def draw_filmstrip(
     report: Report,
     strips: Sequence[Sequence[Record]],
@@ -169,55 +198,88 @@ def draw_filmstrip(
 ) -> None:
     """Write `filmstrip.pdf` and, if the videos have `curves`, `over-time.pdf`. Each video is decoded once for both.
 
-    Times are frame numbers if a video has no frame rate. A shorter video's row ends early. `strips` has the videos
-    of each prompt.
+    `strips` has the videos of each prompt, and `curves` those of the first. A shorter video's row ends early.
     """
-    videos = strips[0]
-    if not videos:
+    if not strips[0]:
         return
-    fingerprint = _hash_remote_inputs(report, videos, curves)
+    videos = [video for strip in strips for video in strip]
+    num_times = NUM_WIDE_FRAMES if len(strips) > 1 else _count_frames_per_row(videos)
+    labels, strip_indices = _choose_frames(report, videos, options.filmstrip_at, num_times)
+    fingerprint = _hash_remote_inputs(report, videos, curves, options.filmstrip_at)
     files = [FILMSTRIP_FILE] if curves is None else [FILMSTRIP_FILE, OVER_TIME_FILE]
     if all(_has_fingerprint(folder, name, fingerprint) for name in files) and all(map(folder.keep_existing, files)):
         return
-    axis = TimeAxis(videos)
     plotted = curves.videos if curves else []
     plot_axis = TimeAxis(plotted or videos)
-    ends = {video.method: (video.num_frames - 1) / axis.get_rate(video) for video in videos}
-    times = choose_times([*ends.values()], _count_frames_per_row(videos), whole=not axis.is_timed)
-    strip_indices, axis_indices = {}, {}
-    for video in videos:
-        method = video.method
-        strip_indices[method] = [round(time * axis.get_rate(video)) for time in times if time <= ends[method]]
-        axis_indices[method] = plot_axis.list_frames(video) if video.key in {own.key for own in plotted} else []
-    indices = [{*strip_indices[method], *axis_indices[method]} for method in ends]
-    read_frames = partial(_read_frames, report, previews, folder)
-    with ThreadPoolExecutor(count_usable_cores()) as pool:  # Ctrl-C while this waits cancels the other videos.
-        decoded = dict(zip(ends, pool.map(read_frames, videos, indices), strict=True))
-
-    keywords = fingerprint if all(decoded.values()) else None
+    axis_indices = {video.key: plot_axis.list_frames(video) for video in plotted}
     with paper_style():
-        if rows := _select_frames(decoded, strip_indices):
-            labels = [f"{time:g} s" if axis.is_timed else f"#{time:g}" for time in times]
+        wide = WideFilmstrip(report, strips, labels) if _is_wide(strips, options) else None
+        width, height = map(max, FRAME_PIXELS, wide.frame_pixels, strict=True) if wide else FRAME_PIXELS
+        read_frames = partial(_read_frames, report, previews, folder, (width, height))
+        indices = [{*strip_indices[video.key], *axis_indices.get(video.key, ())} for video in videos]
+        with ThreadPoolExecutor(count_usable_cores()) as pool:  # Ctrl-C while this waits cancels the other videos.
+            decoded = dict(zip(strip_indices, pool.map(read_frames, videos, indices), strict=True))
+
+        is_complete = all(decoded[video.key] or not own for video, own in zip(videos, indices, strict=True))
+        keywords = fingerprint if is_complete else None
+        if wide:
+            cells = {key: [decoded[key].get(index) for index in own] for key, own in strip_indices.items()}
+            save_pdf(wide.draw(cells), FILMSTRIP_FILE, folder, keywords=keywords)
+        elif rows := _select_frames(videos, decoded, strip_indices):
             figure = _draw_rows(report, rows, labels, _wrap_prompt(videos[0].prompt.text))
             save_pdf(figure, FILMSTRIP_FILE, folder, keywords=keywords)
-        if curves is not None and (rows := _select_frames(decoded, axis_indices)):
+        if curves is not None and (rows := _select_frames(plotted, decoded, axis_indices)):
             figure = draw_over_time(
-                report, [video for video in videos if video.method in rows], plot_axis, rows, curves
+                report, [video for video in strips[0] if video.method in rows], plot_axis, rows, curves
             )
             save_pdf(figure, OVER_TIME_FILE, folder, embed_fonts=True, keywords=keywords)
 
 
+def _choose_frames(
+    report: Report, videos: Sequence[Record], seconds: Sequence[float], count: int
+) -> tuple[list[str], dict[str, list[int]]]:
+    """Return the labels of the times, and by record key the nearest frame to each time until its video ends.
+
+    Without `seconds`, `count` times are spread evenly. They are frame numbers if a video has no frame rate.
+    """
+    axis = TimeAxis(videos)
+    if seconds and not axis.is_timed:
+        log_message(
+            "warning: the filmstrip shows frame numbers instead of the seconds of --filmstrip-at, because some of its "
+            "videos have no frame rate. To set it, pass --fps to `score`."
+        )
+        seconds = ()
+    if seconds:  # They may exceed the common duration to which the report has cut its videos.
+        places = report.results.sources.places
+        videos = [replace(video, num_frames=places[video.key][1].num_frames) for video in videos]
+        if (shortest := min(video.num_frames / video.fps for video in videos)) < max(seconds):
+            log_message(f"note: the filmstrip has empty cells, because its shortest video ends at {shortest:.4g} s.")
+    ends = [(video.num_frames - 1) / axis.get_rate(video) for video in videos]
+    times = seconds or choose_times(ends, count, whole=not axis.is_timed)
+    labels = [f"{time:g} s" if axis.is_timed else f"#{time:g}" for time in times]
+    return labels, {video.key: _locate_times(video, times, axis.get_rate(video)) for video in videos}
+
+
+def _locate_times(video: Record, times: Sequence[float], rate: float) -> list[int]:
+    """Return the index of the nearest frame to each time within a video."""
+    return [min(round(time * rate), video.num_frames - 1) for time in times if time * rate <= video.num_frames]
+
+
 def _select_frames(
-    decoded: Mapping[str, Mapping[int, Frames]], indices: Mapping[str, Sequence[int]]
+    videos: Sequence[Record], decoded: Mapping[str, Mapping[int, Frames]], indices: Mapping[str, Sequence[int]]
 ) -> dict[str, list[Frames]]:
     """Return the frames at some indices by method. A model without any is left out."""
-    rows = {
-        method: [frames[index] for index in indices[method] if index in frames] for method, frames in decoded.items()
-    }
-    return {method: frames for method, frames in rows.items() if frames}
+    rows = {}
+    for video in videos:
+        frames = decoded[video.key]
+        if row := [shrink_frame(frames[index], FRAME_PIXELS) for index in indices[video.key] if index in frames]:
+            rows[video.method] = row
+    return rows
 
 
-def _hash_remote_inputs(report: Report, videos: Sequence[Record], curves: VideoCurves | None) -> str | None:
+def _hash_remote_inputs(
+    report: Report, videos: Sequence[Record], curves: VideoCurves | None, seconds: Sequence[float]
+) -> str | None:
     """Return a hash of all that the figures show, or None if drawing them again downloads nothing."""
     if not any(store.is_remote for store in report.results.sources.stores):
         return None
@@ -229,7 +291,7 @@ def _hash_remote_inputs(report: Report, videos: Sequence[Record], curves: VideoC
         [video.key for video in curves.videos],
         {method: own["mean"].tolist() for method, own in curves.curves.items()},
     )
-    shown = (current_release(), report.highlight, models, frames, failures, lines)
+    shown = (current_release(), report.highlight, models, frames, failures, lines, seconds)
     return hashlib.sha256(repr(shown).encode()).hexdigest()
 
 
@@ -253,27 +315,33 @@ def _count_frames_per_row(videos: Sequence[Record]) -> int:
 
 
 def _read_frames(
-    report: Report, previews: Previews, folder: ReportFolder, video: Record, indices: Collection[int]
+    report: Report,
+    previews: Previews,
+    folder: ReportFolder,
+    size: tuple[int, int],
+    video: Record,
+    indices: Collection[int],
 ) -> dict[int, Frames]:
     """Return frames of a video by index, or of its preview if the video is gone. The page lists such videos."""
+    if not indices:
+        return {}
+    video = replace(video, num_frames=max(indices) + 1)
     try:
-        return _pick_frames(decode_scored_frames(report.results.sources, video), indices)
+        frames = decode_scored_frames(report.results.sources, video, max(PREVIEW_SIDE, *size))
+        return _pick_frames(frames, indices, size)
     except StoreError:
         if video.key not in previews.by_key:
             return {}
         preview_path = folder.path / previews.by_key[video.key].file
-        return _pick_frames(decode_plain_video(preview_path, video.num_frames), indices)
+        return _pick_frames(decode_plain_video(preview_path, video.num_frames), indices, size)
 
 
-def _pick_frames(frames: Iterable[VideoFrame], indices: Collection[int]) -> dict[int, Frames]:
-    """Return the frames at some indices, no larger than the figure needs them."""
-    picked = {}
-    for index, frame in enumerate(frames):
-        if index in indices:
-            image = Image.fromarray(frame.to_ndarray(format="rgb24"))
-            image.thumbnail((round(DPI * COLUMN_WIDTH / 5), DPI), Image.Resampling.LANCZOS)
-            picked[index] = np.asarray(image)
-    return picked
+def _pick_frames(frames: Iterable[VideoFrame], indices: Collection[int], size: tuple[int, int]) -> dict[int, Frames]:
+    """Return the frames at some indices, no larger than a width and a height."""
+    picked = ((index, frame) for index, frame in enumerate(frames) if index in indices)
+    return {
+        index: shrink_frame(np.asarray(frame.to_ndarray(format="rgb24"), np.uint8), size) for index, frame in picked
+    }
 
 
 def _draw_rows(

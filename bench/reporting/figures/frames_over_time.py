@@ -148,7 +148,7 @@ def draw_over_time(
         heights[method] = max(_measure_picture(axis, frames[method][0])[1], LINE_HEIGHT * count_lines(labels[method]))
     findings = {video.method: _describe_checks(video) for video in videos}
     gaps = {method: GAP + (FINDING_HEIGHT if finding else 0) for method, finding in findings.items()}
-    prompt = _format_prompt(videos[0].prompt)
+    prompt = format_prompt(videos[0].prompt, AXIS_WIDTH, MAX_PROMPT_LINES)
     rows_height = sum(heights.values()) + sum(gaps.values())
     bottom = rows_height + TITLE_HEIGHT + PLOT_HEIGHT + TICKS_HEIGHT
     height = bottom + LINE_HEIGHT * count_lines(prompt) + 2 * GAP
@@ -171,13 +171,13 @@ def draw_over_time(
     return figure
 
 
-def _format_prompt(prompt: Prompt) -> str:
+def format_prompt(prompt: Prompt, width: float, max_lines: int) -> str:
     """Return the escaped lines that name a prompt. Its id replaces a text that is unknown, or that no font can draw."""
     text = to_one_line(" → ".join(prompt.texts)).strip()
     if not text or not can_draw(text):
-        return wrap_label(f"Prompt: {prompt.id}" if can_draw(prompt.id) else "Prompt", AXIS_WIDTH)
-    lines = wrap_label(f"“{text}”", AXIS_WIDTH - measure_text(OMISSION)).split("\n")
-    return "\n".join(lines[:MAX_PROMPT_LINES]) + (OMISSION if lines[MAX_PROMPT_LINES:] else "")
+        return wrap_label(f"Prompt: {prompt.id}" if can_draw(prompt.id) else "Prompt", width)
+    lines = wrap_label(f"“{text}”", width - measure_text(OMISSION)).split("\n")
+    return "\n".join(lines[:max_lines]) + (OMISSION if lines[max_lines:] else "")
 
 
 def _measure_picture(axis: TimeAxis, frame: Frames) -> tuple[float, float]:

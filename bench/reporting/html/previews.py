@@ -223,8 +223,8 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
         raise StoreError(f"{preview.file}: cannot create this preview ({cause}). The page omits it.") from cause
 
 
-def decode_scored_frames(sources: Sources, record: Record) -> Iterator[VideoFrame]:
-    """Yield the frames that were scored, using the fastest decoding that the video supports."""
+def decode_scored_frames(sources: Sources, record: Record, side: int = PREVIEW_SIDE) -> Iterator[VideoFrame]:
+    """Yield the scored frames by the fastest decoding, which may shrink them to a longest side of `side` pixels."""
     store, stored = sources.places[record.key]
     is_generated = not stored.source
     is_resized = stored.wanted is not None and bool(stored.wanted.width)
@@ -236,7 +236,7 @@ def decode_scored_frames(sources: Sources, record: Record) -> Iterator[VideoFram
         yield from decode_plain_video(path, record.num_frames)
         return
     try:
-        reader = VideoReader(path, draft_side=PREVIEW_SIDE)
+        reader = VideoReader(path, draft_side=side)
         yield from wrap_rgb_frames(reader.frames(num_frames=record.num_frames, wanted=stored.wanted))
     except VideoError as error:
         raise StoreError(f"{escape_text(str(path))}: {error}") from error
