@@ -13,7 +13,7 @@ from itertools import takewhile
 from rich.cells import cell_len
 
 from bench._system.console import escape_text
-from bench._system.grouping import group_by
+from bench._system.grouping import count_common_prefix, group_by
 
 ELLIPSIS = "…"
 
@@ -108,7 +108,7 @@ def _find_differences(tokens: Tokens, others: Sequence[Tokens]) -> Iterator[int]
     """Yield the first token that differs from each other title, then all that differ from the most similar title."""
     if not others:
         return
-    shared_lengths = [count_shared_items(tokens, other) for other in others]
+    shared_lengths = [count_common_prefix([tokens, other]) for other in others]
     for length in sorted(set(shared_lengths), reverse=True):
         following = (index for index in range(length, len(tokens)) if any(map(str.isalnum, tokens[index])))
         yield next(following, len(tokens) - 1)
@@ -117,11 +117,6 @@ def _find_differences(tokens: Tokens, others: Sequence[Tokens]) -> Iterator[int]
         for operation, start, stop, _, _ in SequenceMatcher(None, tokens, most_similar).get_opcodes():
             if operation != "equal":
                 yield from range(start, stop)
-
-
-def count_shared_items(*sequences: Sequence[str]) -> int:
-    """Return the length of the common prefix of some sequences."""
-    return len(list(takewhile(lambda items: len(set(items)) == 1, zip(*sequences, strict=False))))
 
 
 def _list_word_before(tokens: Tokens, index: int) -> list[int]:

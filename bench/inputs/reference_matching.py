@@ -25,8 +25,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from bench._system.console import normalize_nfc
-from bench._system.grouping import group_by
-from bench._system.shortening import count_shared_items
+from bench._system.grouping import count_common_prefix, group_by
 from bench.inputs.file_names import find_labeled_seed
 from bench.inputs.folders import ANIMATED_IMAGE_EXTENSIONS, VIDEO_EXTENSIONS
 from bench.store.cell import Cell, Positional
@@ -196,7 +195,7 @@ def _make_comparable_names(videos: Sequence[VideoIdentity], references: Sequence
 
 def _count_shared_folders(paths: Iterable[Name]) -> int:
     """Return how many leading folders all paths have in common."""
-    return count_shared_items(*(parts[:-1] for parts in paths))
+    return count_common_prefix(parts[:-1] for parts in paths)
 
 
 def _split_path(path: str) -> Name:

@@ -12,8 +12,8 @@ from pathlib import PureWindowsPath
 from typing import Any
 
 from bench._system.console import to_one_line
-from bench._system.grouping import list_strings
-from bench._system.shortening import ELLIPSIS, count_shared_items, shorten_titles
+from bench._system.grouping import count_common_prefix, list_strings
+from bench._system.shortening import ELLIPSIS, shorten_titles
 from generators.supervision.redaction import restore_hidden
 
 MAX_VALUE_WIDTH = 50
@@ -123,7 +123,7 @@ def _select_distinct_folders(folders: list[str], namesakes: Sequence[list[str]])
 
     `namesakes` has the folders of all these files. Walk up from the file until no other one can be mistaken for it.
     """
-    below_shared_root = folders[count_shared_items(*namesakes) :]
+    below_shared_root = folders[count_common_prefix(namesakes) :]
     lookalikes = [other for other in namesakes if other != folders]
     shown: list[str] = []
     for folder in reversed(below_shared_root):

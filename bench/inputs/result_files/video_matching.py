@@ -1,12 +1,11 @@
 """Find the models and the videos of a run that a result file describes. Videos are matched by file name."""
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from bench._system.console import abbreviate, to_one_line
-from bench._system.grouping import group_by
-from bench._system.shortening import count_shared_items
+from bench._system.grouping import count_common_prefix, group_by
 from bench.errors import ConfigError
 from bench.inputs.result_files.reader import ResultsFile, check_scale
 from bench.inputs.result_files.video_paths import reverse_any_path
@@ -127,16 +126,15 @@ def match_videos(results: ResultsFile, by_name: Mapping[str, Sequence[NamedVideo
 
 def _match_namesakes(paths: Sequence[str], videos: Sequence[NamedVideo], file: str) -> dict[str, Record]:
     """Match paths and records that all have one file name. Each must be the other's only closest match."""
-    record_paths = [video.path for video in videos]
     matched = {}
     for path in paths:
-        (best_path, best), *tied = (videos[index] for index in _find_closest(path, record_paths))
+        (best_path, best), *tied = select_closest(path, videos, lambda video: video.path)
         if rivals := [record.method for _, record in tied if record.method != best.method]:
             raise ConfigError(
                 f"--import {file}: {reverse_any_path(path)[0]} matches videos of both {best.method} and "
                 f"{rivals[0]}. Use --import MODEL=FILE"
             )
-        if not tied and _find_closest(best_path, paths) == [paths.index(path)]:
+        if not tied and select_closest(best_path, paths) == [path]:
             matched[path] = best
     return matched
 
@@ -146,9 +144,8 @@ def get_video_path(record: Record) -> str:
     return record.source or f"{record.cell_name}.mkv"
 
 
-def _find_closest(path: str, candidates: Sequence[str]) -> list[int]:
-    """Return the indices of the candidates that share the most trailing components with a path."""
+def select_closest[Item](path: str, items: Iterable[Item], locate: Callable[[Item], str] = str) -> list[Item]:
+    """Return the items whose paths share the most trailing components with a path, which may be another machine's."""
     parts = reverse_any_path(path)
-    overlaps = [count_shared_items(parts, reverse_any_path(candidate)) for candidate in candidates]
-    longest = max(overlaps)
-    return [index for index, overlap in enumerate(overlaps) if overlap == longest]
+    by_overlap = group_by(items, lambda item: count_common_prefix([parts, reverse_any_path(locate(item))]))
+    return by_overlap[max(by_overlap)] if by_overlap else []
