@@ -83,7 +83,7 @@ class ConfigError(BenchError):
     exit_code = 2
 
 
-Remedy = Mapping[str, str | bool | Mapping[str, object]] | str
+Remedy = Mapping[str, str | bool | list[str] | Mapping[str, object]] | str
 """A whole command, or the options to change and their values. "" removes an option, and `--set` adds settings."""
 
 Remedies = dict[str, Remedy]
@@ -111,7 +111,8 @@ def _describe_remedy(remedy: Remedy) -> str:
     """Return a remedy for a Python program, whose arguments are named like the options."""
     if isinstance(remedy, str):
         return f"run `{remedy}`"
-    return "pass " + ", ".join(f"{option[2:].replace('-', '_')}={value!r}" for option, value in remedy.items())
+    names = {option: "imports" if option == "--import" else option[2:].replace("-", "_") for option in remedy}
+    return "pass " + ", ".join(f"{names[option]}={value!r}" for option, value in remedy.items())
 
 
 class PluginError(BenchError):

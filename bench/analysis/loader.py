@@ -61,7 +61,14 @@ def load_results(stores: Sequence[Store], selection: Selection = EVERYTHING) -> 
         ConfigError: A model is not in any folder, or an imported file matches no model.
         StoreError: A run.json cannot be read.
     """
-    sources = gather(stores, selection.methods, selection.imports, all_runs=selection.all_runs, wanted=selection.wanted)
+    sources = gather(
+        stores,
+        selection.methods,
+        selection.imports,
+        all_runs=selection.all_runs,
+        wanted=selection.wanted,
+        accepts_changes=selection.accepts_changes,
+    )
     if selection.keys is not None:
         sources = sources.with_videos(selection.keys).with_named_variants()
     sources = replace(sources.with_changed_videos(), accepts_changes=selection.accepts_changes)

@@ -61,6 +61,8 @@ def write_report(
         require_openpyxl()
     out_arguments = [] if folder is None else ["--out", str(folder)]
     if folder is None:
+        if options.imports and not stores[0].coordination.is_writable:  # The advice on an import repeats this command.
+            raise StoreError(f"{stores[0]}: cannot be written. Make the results folder writable, or use --out.")
         stores[0].upload("run.json")  # A converted folder is a temporary copy until its first write.
         folder = stores[0].path / "report"
     if options.compact and options.bundle is None:

@@ -17,9 +17,11 @@ If two commands finish the same video at the same moment, the video can differ f
 that if the file sizes differ. Otherwise only `verify` and later metrics notice it.
 """
 
+import secrets
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
+from functools import cached_property
 from typing import Annotated
 
 from msgspec import Meta
@@ -77,6 +79,17 @@ class Coordination:
     def remove_leftovers(self) -> None:
         """Remove the temporary files and locks of killed processes."""
         remove_leftovers(self._files.path)
+
+    @cached_property
+    def is_writable(self) -> bool:
+        """Whether the storage accepts a new file. Only an attempt shows that for a bucket."""
+        name = f".tmp-{secrets.token_hex(8)}"
+        try:
+            self._files.write_if_unchanged(name, b"", None)
+        except StoreError:
+            return False
+        self._files.discard(name)
+        return True
 
     def list_storage_warnings(self, *, is_shard: bool) -> list[str]:
         """Test the storage, and return a warning for each limit that concerns this command."""

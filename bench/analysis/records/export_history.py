@@ -1,15 +1,15 @@
 """Find the videos that the exported names in a result file stand for.
 
 The evidence is the run's export log, and the receipts of the folders that the file names. Without either, a video has
-the name that `export` would give it now.
+the name that `export` would give it now, and dates from its generation.
 """
 
 import os
 import posixpath
-from collections.abc import Iterator, Sequence
-from enum import IntEnum, auto
-from functools import cached_property
-from pathlib import Path, PurePosixPath, PureWindowsPath
+from collections.abc import Iterable, Iterator, Sequence
+from enum import IntFlag, auto
+from functools import cache, cached_property
+from pathlib import Path
 
 from bench._system.console import muted_messages
 from bench._system.grouping import group_by
@@ -22,6 +22,7 @@ from bench.inputs.result_files.video_matching import (
     ModelResults,
     index_by_name,
     match_videos,
+    select_closest,
     select_finished,
 )
 from bench.inputs.result_files.video_paths import reverse_any_path
@@ -30,13 +31,13 @@ from bench.store.records import Record
 from bench.store.store import Store
 
 
-class Doubt(IntEnum):
-    """The evidence that a result file describes other videos than the current ones, from none to proof."""
+class Doubt(IntFlag):
+    """The evidence that a result file describes other videos. Each flag outweighs all earlier ones together."""
 
-    NONE = auto()
+    NONE = 0
     REUSED_NAME = auto()
-    OLDER_FILE = auto()
     OTHER_VIDEO = auto()
+    OLDER_FILE = auto()
     IMPORTED_BEFORE = auto()
 
 
@@ -45,7 +46,7 @@ class ExportHistory:
 
     def __init__(self, run: RunRecords) -> None:
         self._run = run
-        self._folders: dict[Path, _FolderExports] = {}
+        self._open = cache(_FolderExports)
         self._paths: dict[tuple[frozenset[str], ...], ExportedPaths] = {}
 
     @cached_property
@@ -57,14 +58,9 @@ class ExportHistory:
     def _stores(self) -> list[Store]:
         return list({store.path: store for store, stored in self._run.places.values() if not stored.source}.values())
 
-    def _open(self, store: Store) -> _FolderExports:
-        if store.path not in self._folders:
-            self._folders[store.path] = _FolderExports(store)
-        return self._folders[store.path]
-
     def list_folder_names(self) -> set[str]:
         """Return the last component of each recorded export's path."""
-        return {PurePosixPath(entry.folder).name for store in self._stores for entry in self._open(store).log}
+        return {posixpath.basename(own) for store in self._stores for own in self._open(store).logged_exports}
 
     def find_paths(self, results: ResultsFile) -> ExportedPaths:
         """Return the exported paths of the generated videos. Files from the same exports get the same object."""
@@ -94,28 +90,42 @@ class ExportHistory:
         current = index_by_name(select_finished(self._generated[owners[0]], ""), self.find_paths(results))
         return owners[0] if any(_get_name(path) not in current for path in exported) else ""
 
-    def find_doubt(self, file: ModelResults, written: float) -> tuple[Doubt, str]:
-        """Return the strongest doubt that a file from the POSIX time `written` scored a model's current videos.
-
-        Returns:
-            The doubt, and the path of a video to which it applies.
-        """
+    def find_doubt(self, file: ModelResults, started: float) -> tuple[Doubt, str]:
+        """Return the doubt about an evaluation that began by a POSIX time, and the path of its most doubtful video."""
         records = self._generated.get(file.method, [])
         finished = select_finished(records, file.method)
         matched = self._match(file, finished)
-        samples = set(map(identify_sample, records))
-        hashes = {record.video_sha256 for record in finished}
         places = {(store, stored.method) for store, stored in (self._run.places[own.key] for own in records)}
-        doubts = [(Doubt.NONE, "")]
+        entries = [entry for store, _ in places for entry in self._open(store).list_entries(file.results)]
+        times = self._date_videos(finished, entries)
+        available = max((times[own.video_sha256] for own in matched.values()), default=min(times.values(), default=0))
+
+        methods = {method for _, method in places} | set(map(_get_model_folder, file.results.paths))
+        earlier = (entry for entry in entries if entry.method in methods and entry.time <= max(started, available))
+        by_name = group_by(earlier, lambda entry: _get_name(entry.name))
+        samples = set(map(identify_sample, records))
+        doubts = {Doubt.NONE: ""}
         for path in file.results.paths:
-            in_folder = [entry for store, _ in places for entry in self._open(store).find_in_folder(path)]
-            logged = [entry for store, method in places for entry in self._open(store).find_candidates(method, path)]
-            candidates = in_folder or logged
+            namesakes = by_name.get(_get_name(path), ())
+            candidates = select_closest(path, namesakes, lambda own: f"{own.folder}/{own.method}/{own.name}")
             is_of_another_run = matched and path not in matched and samples.isdisjoint(own.sample for own in candidates)
-            if candidates and not is_of_another_run:
-                current = {matched[path].video_sha256} if path in matched else hashes
-                doubts.append((_weigh(current, candidates, logged, written), path))
-        return max(doubts, key=lambda doubt: doubt[0])
+            current = {matched[path].video_sha256} if path in matched else times.keys()
+            sources = {entry.source for entry in candidates}
+            if not sources <= current and not is_of_another_run:
+                doubts[Doubt.OTHER_VIDEO if sources.isdisjoint(current) else Doubt.REUSED_NAME] = path
+        doubt, path = max(doubts.items())
+        return (doubt | Doubt.OLDER_FILE if started < available else doubt), path
+
+    def _date_videos(self, records: Iterable[Record], entries: Iterable[ExportedName]) -> dict[str, float]:
+        """Return the POSIX time of each video's first export, or else of its generation, by the video's hash."""
+        times = {}
+        by_source = group_by((entry for entry in entries if entry.time), lambda entry: entry.source)
+        for record in records:
+            store, stored = self._run.places[record.key]
+            exported = min((entry.time for entry in by_source.get(record.video_sha256, ())), default=0)
+            started_ns = stored.weight_origins.started_ns if stored.weight_origins else 0  # A copy keeps this time.
+            times[record.video_sha256] = exported or (started_ns or store.get_video_time(stored)) / 1e9
+        return times
 
     def list_scored_names(self, file: ModelResults) -> Iterator[ExportedName]:
         """Yield the exported names under which a file lists a model's videos, unless the log has them."""
@@ -133,34 +143,15 @@ class ExportHistory:
         return match_videos(file.results, index_by_name(finished, self.find_paths(file.results)))
 
 
-def _weigh(
-    current: set[str], candidates: Sequence[ExportedName], logged: Sequence[ExportedName], written: float
-) -> Doubt:
-    """Return the doubt that one of the `current` videos was scored, given the videos that a path may have named.
-
-    A file cannot describe a later export. Its time proves nothing else, because copying a file may renew it.
-    """
-    if current.isdisjoint(entry.source for entry in candidates):
-        return Doubt.OTHER_VIDEO
-    if current.issuperset(entry.source for entry in (*candidates, *logged)):
-        return Doubt.NONE
-    possible = {entry.source for entry in candidates if entry.time <= written}
-    if current.isdisjoint(possible):
-        return Doubt.OLDER_FILE
-    return Doubt.NONE if possible <= current else Doubt.REUSED_NAME
-
-
 class _FolderExports:
     """The export log of one results folder, and the receipts that result files have led to."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self.log = store.export_log.read()
-        self._logged = group_by(self.log, lambda entry: (entry.method, _get_name(entry.name)))
-        self._by_export = group_by(self.log, lambda entry: entry.folder)
-        self._by_path = group_by(self.log, _get_location)
-        self._read_exports: set[str] = set()
-        self._located: dict[str, frozenset[str]] = {}
+        self._log = store.export_log.read()
+        self.logged_exports = {entry.folder for entry in self._log}
+        self._logged = group_by(self._log, lambda entry: (entry.method, _get_name(entry.name)))
+        self._read_receipts = cache(_read_entries)
 
     @cached_property
     def _records(self) -> Sequence[Record]:
@@ -169,47 +160,41 @@ class _FolderExports:
             return read_results_folder(self._store).records
 
     def name_videos(self, exports: frozenset[str]) -> ExportedPaths:
-        """Return the paths of the videos by stored key. Their names in some exports take precedence."""
-        preferred = (entry for export in sorted(exports) for entry in self._by_export.get(export, ()))
-        return list_exported_paths(self._records, [*sorted(preferred, key=lambda entry: -entry.time), *self.log])
+        """Return the paths of the videos by stored key. Their own names in some exports take precedence."""
+        current = {record.video_sha256 for record in self._records}
+        preferred = (own for own in self._add_receipts(exports) if own.folder in exports and own.source in current)
+        return list_exported_paths(self._records, [*preferred, *self._log])
 
     def find_logged(self, method: str, path: str) -> list[ExportedName]:
         """Return the videos of a model that have had the name at the end of a path, in any export."""
         return self._logged.get((method, _get_name(path)), [])
 
-    def find_candidates(self, method: str, path: str) -> list[ExportedName]:
-        """Like `find_logged`, but prefer the model whose name the path's folder has."""
-        return self.find_logged(_get_model_folder(path), path) or self.find_logged(method, path)
-
-    def find_in_folder(self, path: str) -> list[ExportedName]:
-        """Return the videos that have had a path, if it leads into an export."""
-        exports = self._locate(posixpath.dirname(path))
-        locations = ((export, _get_model_folder(path), _get_name(path)) for export in exports)
-        return [entry for location in locations for entry in self._by_path.get(location, ())]
+    def list_entries(self, results: ResultsFile) -> list[ExportedName]:
+        """Return the entries of the log, and of the exports on this machine that the paths of a file name."""
+        return self._add_receipts(set().union(*map(self._find_local, _list_export_folders(results))))
 
     def locate_all(self, results: ResultsFile) -> frozenset[str]:
-        """Return the absolute paths of the exports into which the paths of a file may lead."""
-        return frozenset().union(*map(self._locate, set(map(posixpath.dirname, results.paths))))
+        """Return the exports into which the paths of a file may lead."""
+        exports = set()
+        for folder in _list_export_folders(results):  # The suffix keeps ".v2" from counting as a file extension.
+            candidates = self.logged_exports | self._find_local(folder)
+            exports.update(select_closest(f"{folder}/_", candidates, lambda export: f"{export}/_"))
+        return frozenset(exports)
 
-    def _locate(self, model_folder: str) -> frozenset[str]:
-        """Return the exports that a model's folder may be in. A relative path may start in any working directory."""
-        if model_folder not in self._located:
-            spelled = posixpath.dirname(model_folder)
-            exports = {entry for entry in self._by_export if entry and _may_be_spelling(spelled, entry)}
-            if os.access(Path(spelled, RECEIPTS_FOLDER), os.R_OK | os.X_OK):
-                exports.add(self._read_receipts(Path(spelled).resolve()))
-            self._located[model_folder] = frozenset(exports)
-        return self._located[model_folder]
+    def _find_local(self, folder: str) -> set[str]:
+        """Return the exports at a path, and those with its name in the working directory or beside a logged one."""
+        parents = {Path(), *(Path(export).parent for export in self.logged_exports)}
+        paths = {Path(folder), *(parent / posixpath.basename(folder) for parent in parents)}
+        return set(filter(self._read_receipts, (path.absolute().as_posix() for path in paths)))
 
-    def _read_receipts(self, export: Path) -> str:
-        location = export.as_posix()
-        if location not in self._read_exports:
-            self._read_exports.add(location)
-            for _, video in read_receipts(export):
-                entry = video.to_log_entry(location)
-                self._by_export.setdefault(location, []).append(entry)
-                self._by_path.setdefault(_get_location(entry), []).append(entry)
-        return location
+    def _add_receipts(self, exports: Iterable[str]) -> list[ExportedName]:
+        return [*self._log, *(entry for export in sorted(exports) for entry in self._read_receipts(export))]
+
+
+def _read_entries(export: str) -> list[ExportedName]:
+    """Return the videos that an export has held, the latest first, if it is on this machine."""
+    receipts = read_receipts(Path(export)) if os.access(Path(export, RECEIPTS_FOLDER), os.R_OK | os.X_OK) else ()
+    return sorted((video.to_log_entry(export) for _, video in receipts), key=lambda entry: -entry.time)
 
 
 def _get_name(path: str) -> str:
@@ -220,18 +205,5 @@ def _get_model_folder(path: str) -> str:
     return posixpath.basename(posixpath.dirname(path))
 
 
-def _get_location(entry: ExportedName) -> tuple[str, str, str]:
-    return entry.folder, entry.method, _get_name(entry.name)
-
-
-def _may_be_spelling(path: str, export: str) -> bool:
-    """Return whether a normalized path in a result file may lead to the absolute path of an export.
-
-    Example:
-        >>> _may_be_spelling("../videos", "/lab/videos"), _may_be_spelling("/copy/videos", "/lab/videos")
-        (True, False)
-    """
-    if PureWindowsPath(path).anchor:  # It knows the absolute paths of all platforms.
-        return path == export
-    names = [name for name in path.split("/") if name not in ("", "..")]
-    return not names or export.split("/")[-len(names) :] == names
+def _list_export_folders(results: ResultsFile) -> set[str]:
+    return set(map(posixpath.dirname, set(map(posixpath.dirname, results.paths))))

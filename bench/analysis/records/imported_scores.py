@@ -19,7 +19,7 @@ from bench.analysis.records.results_folder import RunRecords, read_results_folde
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.errors import ConfigError
 from bench.inputs.method_names import make_method_name
-from bench.inputs.result_files.arguments import expand_imports
+from bench.inputs.result_files.arguments import expand_imports, parse_import_argument
 from bench.inputs.result_files.import_warnings import (
     ModelFolders,
     describe_empty_dimensions,
@@ -107,7 +107,9 @@ def _list_columns(files: Iterable[ModelResults]) -> set[tuple[str, str]]:
     return {(file.method, dimension) for file in files for dimension in file.results.means[""]}
 
 
-def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedResults | None, tuple[str, ...]]:
+def merge_imports(
+    run: RunRecords, arguments: Sequence[str], *, accepts_changes: bool
+) -> tuple[ImportedResults | None, tuple[str, ...]]:
     """Add the scores of the run's saved result files, and then of those that the values of `--import` name.
 
     Returns:
@@ -119,22 +121,23 @@ def merge_imports(run: RunRecords, arguments: Sequence[str]) -> tuple[ImportedRe
             or a file that may describe earlier videos.
     """
     history = ExportHistory(run)
-    given, warnings = _read_given_files(run, history, arguments, accepts_changes=False)
+    files = _read_given_files(run, history, arguments)
+    given, warnings = select_current_files(files, run, history, accepts_changes=accepts_changes, saves=False)
     return _merge_files(replace(run, import_warnings=(*run.import_warnings, *warnings)), history, given)
 
 
-def _read_given_files(
-    run: RunRecords, history: ExportHistory, arguments: Sequence[str], *, accepts_changes: bool
-) -> tuple[list[GivenFile], list[str]]:
-    """Return the files of `--import` that describe the current videos, and warnings on the others."""
+def _read_given_files(run: RunRecords, history: ExportHistory, arguments: Sequence[str]) -> list[GivenFile]:
+    """Return the files of `--import`, each with the results of its models."""
     paths = expand_imports(arguments)
     models = _find_models((model for model, _ in paths), run)
+    named = set(map(parse_import_argument, arguments))
     files = []
     for model, path in paths:
         results = load_result_file(path)
         owner = models[model] if model else models[model]._replace(name=history.find_former_owner(results))
-        files.append(GivenFile(model, path, results, owner.assign(results, history.find_paths(results))))
-    return select_current_files(files, run, history, accepts_changes=accepts_changes)
+        owners = owner.assign(results, history.find_paths(results))
+        files.append(GivenFile(model, path, results, owners, (model, path) in named))
+    return files
 
 
 def _merge_files(
@@ -225,8 +228,9 @@ def save_imports(
     run = attach_saved_imports(read_results_folder(store), store)
     history = ExportHistory(run)
     with muted_messages():  # `check_imports` has said which files are read.
-        given, omissions = _read_given_files(run, history, arguments, accepts_changes=accepts_changes)
-        _, warnings = _merge_files(replace(run, import_warnings=()), history, given)
+        files = _read_given_files(run, history, arguments)
+    given, omissions = select_current_files(files, run, history, accepts_changes=accepts_changes, saves=True)
+    _, warnings = _merge_files(replace(run, import_warnings=()), history, given)
     for warning in (*omissions, *warnings):
         log_message(f"warning: {warning}")
     if dry_run:

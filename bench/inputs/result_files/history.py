@@ -183,6 +183,9 @@ def _find_later_start(by_video: Sequence[Sequence[_Score]], changes: Sequence[tu
 
     After a trial of one dimension, the full evaluation may begin with other dimensions. Their files are known by its
     folders, or by the videos that it has added to the trial's dimension.
+
+    For example, file 0 is a trial of Imaging on video A. After retraining, file 1 has Aesthetic and file 2 has Imaging,
+    both on A and B. Only file 2 changes a score. But it adds B, which file 1 has too, so the result is 1.
     """
     changed = {(new.position, new.dimension) for _, new in changes}
     new_origins = {new.origin for _, new in changes} - {old.origin for old, _ in changes}

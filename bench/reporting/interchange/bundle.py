@@ -109,12 +109,12 @@ def write_bundle(
 
 
 def _collect_export_log(sources: Sources) -> dict[str, bytes]:
-    """Return the file with the exported names of the videos, if they have any. It has no local paths."""
+    """Return the file with the exported names of the videos, if they have any. Of a folder, it has only the name."""
     logs = {path: store.export_log.read() for path, store in sources.folders.items()}
     places = ((record.method, *sources.places[record.key]) for record in sources.records if record.is_generated_here)
     models = dict.fromkeys((method, store.path, stored.method) for method, store, stored in places)
     entries = [
-        msgspec.structs.replace(entry, method=method, folder="")
+        msgspec.structs.replace(entry, method=method, folder=entry.folder.rpartition("/")[2])
         for method, path, stored_method in models
         for entry in logs[path]
         if entry.method == stored_method

@@ -7,18 +7,21 @@ import re
 import shlex
 import shutil
 import time
+import zipfile
 import zlib
 from dataclasses import replace
 from itertools import count, product
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from bench.analysis.records.sources import gather
 from bench.config.prompt import Prompt
-from bench.errors import ConflictError
+from bench.errors import ConflictError, StoreError
 from bench.inputs.manifest import read_manifest
+from bench.store.backends import Folder
 from bench.store.bundles import open_records
 from bench.store.ffv1 import VideoWriter, frames_digest
 from bench.store.file_operations import file_digest
@@ -34,6 +37,7 @@ from tests.support.tables import read_notes
 pytestmark = pytest.mark.usefixtures("workdir")
 
 DIMENSION = "aesthetic_quality"
+DIMENSIONS = (DIMENSION, "motion_smoothness", "subject_consistency")
 TEXTS = ("a b", "a/b", "A fox")
 """The first two compete for one file name."""
 
@@ -51,13 +55,13 @@ class Lab:
 
     def __init__(self):
         self.version, self.texts, self.seeds, self.failures = 0, ["a/b"], [42], set()
-        self.numbers = count()
+        self.run, self.numbers = "run", count()
         self.generate()
 
     def generate(self):
         prompts = [Prompt(f"p{TEXTS.index(text)}", text) for text in self.texts]
         samples = {f"{self.version}-{own.id}-{seed}": (own, seed) for own, seed in product(prompts, self.seeds)}
-        store = Store("run")
+        store = Store(self.run)
         store.open(
             replace(
                 info("run", ["ours"], prompts=prompts),
@@ -78,22 +82,30 @@ class Lab:
             with VideoWriter(path, video.fps) as writer:
                 writer.write(draw(self.version, prompt.text, seed))
             store.save(replace(video, video_sha256=file_digest(path), video_bytes=path.stat().st_size))
+            renew(path)
 
     def retrain(self, failures=()):
         self.version, self.failures = self.version + 1, set(failures)
         self.generate()
+
+    def start_over(self, run):
+        """Retrain into an empty results folder."""
+        shutil.rmtree(run, ignore_errors=True)
+        self.run = run
+        self.retrain()
 
     def add(self, *, seed=42, text="a/b"):
         self.seeds, self.texts = sorted({*self.seeds, seed}), sorted({*self.texts, text})
         self.generate()
 
     def export(self, folder):
-        assert call("export", "run", "--lossless", "--out", folder) == 0
+        assert call("export", self.run, "--lossless", "--out", folder) == 0
 
-    def evaluate(self, export, *, elsewhere=False):
-        """Score a folder, or a copy that is gone afterwards. Like VBench-Long, reuse as many clips as videos."""
-        folder = Path(shutil.copytree(Path(export, "ours"), Path("remote/ours").absolute())) if elsewhere else None
-        folder = folder or Path(export, "ours")
+    def evaluate(self, export, *, elsewhere="", dimension=DIMENSION, out="eval"):
+        """Score a folder, or a copy `elsewhere` that is gone afterwards. Like VBench-Long, reuse the clips."""
+        folder = Path(export, "ours")
+        if elsewhere:
+            folder = shutil.copytree(folder, Path("remote", elsewhere, "ours").absolute())
         clips, videos = folder / "split_clip", sorted(folder.glob("*.mp4"))
         if len(list(clips.glob("*"))) != len(videos):
             for video in videos:
@@ -102,9 +114,9 @@ class Lab:
         scores = {str(clip): score_pixels(next(read_frames(clip))) for clip in clips.glob("*/*.mp4")}
         assert sorted(scores.values()) == sorted(score_pixels(next(read_frames(video))) for video in videos)
         rows = [{"video_path": path, "video_results": score} for path, score in scores.items()]
-        file = Path(f"eval/{next(self.numbers):03}_eval_results.json")
+        file = Path(f"{out}/{next(self.numbers):03}_eval_results.json")
         file.parent.mkdir(exist_ok=True)
-        file.write_text(json.dumps({DIMENSION: [np.mean([*scores.values()]), rows]}))
+        file.write_text(json.dumps({dimension: [np.mean([*scores.values()]), rows]}))
         renew(file)
         shutil.rmtree("remote", ignore_errors=True)
         return str(file)
@@ -115,14 +127,21 @@ class Lab:
         return {sample: score_pixels(draw(self.version, *sample)) for sample in samples}
 
 
-def renew(file):
-    """Give a file the exact current time, as a copy would."""
-    os.utime(file, (time.time(), time.time()))
+def renew(file, hours=0):
+    """Give a file the exact current time, as a copy would, or that of a clock which is ahead by some hours."""
+    os.utime(file, (time.time() + hours * 3600,) * 2)
 
 
-def read_scores(*imports, store=None):
-    records = gather([store or Store("run")], imports=imports).records
-    return {(own.prompt.text, own.seed): own.scores[DIMENSION].value for own in records if DIMENSION in own.scores}
+def read_scores(*imports, store="run", dimension=DIMENSION, accepts_changes=False):
+    store = Store(store) if isinstance(store, str) else store
+    records = gather([store], imports=imports, accepts_changes=accepts_changes).records
+    return {(own.prompt.text, own.seed): own.scores[dimension].value for own in records if dimension in own.scores}
+
+
+def read_advice(output):
+    """Return the printed command that confirms an import, without `python -m bench`."""
+    (command,) = re.findall(r"python -m bench (.*--accept-changes.*)", output.err)
+    return command
 
 
 def paste(command):
@@ -168,7 +187,7 @@ def test_every_reported_score_is_its_videos_own(seed, steps):
             assert len(list(Path(folder, "ours").glob("*.mp4"))) == len(listed)
         elif action == "evaluate" or not files:
             folder = choices.choice(sorted(exports))
-            files[lab.evaluate(folder, elsewhere=choices.random() < 0.4)] = exports[folder]
+            files[lab.evaluate(folder, elsewhere=choices.choice(["", "", "", folder, "input"]))] = exports[folder]
         else:
             file = choices.choice(sorted(files)[-3:])
             if choices.random() < 0.3:
@@ -179,17 +198,148 @@ def test_every_reported_score_is_its_videos_own(seed, steps):
 
 def import_file(lab, file, *, is_current, stores):
     try:
-        scores = read_scores(file)
+        scores = read_scores(file, store=lab.run)
     except ConflictError as error:
         imports = follow_advice(lab, error, is_current=is_current)
-        scores = read_scores(*imports)
+        scores = read_scores(*imports, store=lab.run)
         assert scores == lab.truth or not imports
     else:
         assert is_current
         if stores:
-            paste(f"python -m bench score --out run --import {file}")
+            paste(f"python -m bench score --out {lab.run} --import {file}")
     assert scores
     assert scores.items() <= lab.truth.items()
+
+
+@pytest.mark.parametrize(
+    ("seed", "rounds"), [(0, 3), *(pytest.param(seed, 8, marks=pytest.mark.slow) for seed in range(1, 7))]
+)
+def test_no_round_gets_the_scores_of_an_earlier_one(seed, rounds):
+    """The rounds differ in their results folder, in where VBench runs, and in whether they follow the guide."""
+    choices, lab, files = random.Random(seed), Lab(), []
+    for number in range(rounds):
+        follows_guide = choices.random() < 0.5
+        export, out = (f"round-{number}", f"eval-{number}") if follows_guide else ("videos", "eval")
+        lab.export(export)
+        elsewhere = choices.choice(["", f"scratch/{export}", *([] if follows_guide else ["input"])])
+        file = lab.evaluate(export, elsewhere=elsewhere, out=out)
+        if choices.random() < 0.3:
+            shutil.rmtree(export)
+        if choices.random() < 0.3:
+            lab.run = shutil.copytree(lab.run, f"copy-{number}", copy_function=shutil.copyfile)
+
+        for earlier in files:
+            with pytest.raises(ConflictError):
+                read_scores(earlier, store=lab.run)
+        files.append(shutil.copy2(file, f"kept-{number}.json"))
+        if follows_guide:
+            renew(file)
+            assert read_scores(out, store=lab.run) == lab.truth
+        import_file(lab, out, is_current=True, stores=choices.random() < 0.5)
+
+        if run := choices.choice(["", lab.run, f"run-{number}"]):
+            lab.start_over(run)
+        else:
+            lab.retrain()
+        assert not read_scores(store=lab.run)
+
+
+@pytest.mark.parametrize("time_of_day", ["10:20:30", "10_20_30"])
+def test_the_time_in_the_name_dates_a_file_that_was_copied(time_of_day):
+    lab = Lab()
+    lab.export("videos")
+    file = Path(lab.evaluate("videos"))
+    file = file.rename(f"results_2025-01-31-{time_of_day}_eval_results.json")
+    with pytest.raises(ConflictError, match="older"):
+        read_scores(str(file))
+    westernmost = time.strftime("%Y-%m-%d-%H:%M:%S", time.gmtime(time.time() + 1 - 12 * 3600))
+    for stamp in (westernmost, "2025-13-99-10:20:30"):
+        assert read_scores(shutil.copy(file, f"results_{stamp}_eval_results.json")) == lab.truth
+
+
+def test_a_new_results_folder_finds_the_export_that_a_file_names():
+    lab = Lab()
+    lab.export("videos-1")
+    lab.start_over("second")
+    lab.export("videos-2")
+    with pytest.raises(ConflictError, match="another version"):
+        read_scores(lab.evaluate("videos-1", elsewhere="videos-1"), store="second")
+
+
+def test_a_stored_import_outlives_another_runs_export_with_the_same_name():
+    lab = Lab()
+    lab.export("videos")
+    shutil.rmtree("run/exports")  # Release 0.27.0 had no log.
+    paste(f"python -m bench score --out run --import {lab.evaluate('videos', elsewhere='videos')}")
+    scored = lab.truth
+    shutil.rmtree("videos")
+    lab.seeds = [0, 42]
+    lab.start_over("second")
+    lab.export("videos")
+    assert read_scores() == scored
+
+
+def evaluate_with_a_slow_clock():
+    """Leave a folder with one outdated file, and with current ones that seem to be older than their export."""
+    lab = Lab()
+    lab.export("videos-1")
+    renew(lab.evaluate("videos-1", dimension="dynamic_degree", out="my eval"), hours=-9)
+    lab.retrain()
+    lab.export("videos-2")
+    for dimension in DIMENSIONS:
+        renew(lab.evaluate("videos-2", dimension=dimension, out="my eval"), hours=-8)
+    return lab
+
+
+def test_the_advice_confirms_all_current_files_of_a_folder(run_command):
+    lab = evaluate_with_a_slow_clock()
+    run_command("score --out run --import 'my eval' --accept-changes", code=2)
+    run_command(read_advice(run_command("score --out run --import 'my eval'", code=2)))
+    assert [read_scores(dimension=dimension) for dimension in DIMENSIONS] == [lab.truth] * len(DIMENSIONS)
+    assert not read_scores(dimension="dynamic_degree")
+
+
+def test_one_command_confirms_all_omitted_files(run_command):
+    lab = evaluate_with_a_slow_clock()
+    lab.evaluate("videos-2", dimension="color", out="my eval")
+    run_command(read_advice(run_command("score --out run --import 'my eval'")))
+    assert [read_scores(dimension=dimension) for dimension in DIMENSIONS] == [lab.truth] * len(DIMENSIONS)
+    assert not read_scores(dimension="dynamic_degree")
+
+
+def test_a_report_confirms_no_file_that_can_be_stored(run_command):
+    lab = evaluate_with_a_slow_clock()
+    output = run_command("report run --import 'my eval/001_eval_results.json' --accept-changes", code=2)
+    run_command(read_advice(output))
+    assert read_scores() == lab.truth
+    assert not list(Path("run").glob(".tmp*"))
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("without_figures")
+@pytest.mark.parametrize("command", ["report run.zip --out report", "report run --out report", "score --out run"])
+def test_a_report_confirms_the_files_of_a_bundle_or_a_read_only_run(command, run_command, monkeypatch):
+    def refuse(*_):
+        raise StoreError("read-only")
+
+    lab = evaluate_with_a_slow_clock()
+    run_command("report run --bundle run.zip --compact")
+    if "zip" not in command:
+        monkeypatch.setattr(Folder, "write_if_unchanged", refuse)  # Permissions do not stop root.
+        assert "--out" in run_command("report run --import 'my eval'", code=StoreError.exit_code).err
+    output = run_command(read_advice(run_command(f"{command} --import 'my eval'", code=2)))
+    assert re.findall(r"warning: --accept-changes has confirmed (\d+)_eval", output.err) == ["001", "002", "003"]
+    shown = pd.read_csv("report/videos.csv").set_index("metric")["value"].dropna().to_dict()
+    assert shown == pytest.approx(dict.fromkeys(DIMENSIONS, lab.truth["a/b", 42]))
+
+
+def test_a_program_is_told_the_arguments_that_confirm_an_import():
+    lab = evaluate_with_a_slow_clock()
+    Path("run/bundle.json").touch()
+    files = [f"my eval/00{number}_eval_results.json" for number in (1, 2, 3)]
+    with pytest.raises(ConflictError, match=re.escape(f"pass imports={files}, accept_changes=True")):
+        read_scores("my eval")
+    assert read_scores(*files, accepts_changes=True) == lab.truth
 
 
 def test_a_new_folder_per_round_needs_no_option():
@@ -242,7 +392,7 @@ def test_a_run_in_object_storage_records_its_exports_and_imports(run_command):
     for _ in range(2):
         lab.retrain()
         run_command(f"export {url} --lossless --out videos")
-    file = lab.evaluate("videos", elsewhere=True)
+    file = lab.evaluate("videos", elsewhere="input")
     run_command(f"score --out {url} --import {file}", code=2)
     run_command(f"score --out {url} --import {file} --accept-changes")
     assert read_scores(store=open_store(url)) == lab.truth
@@ -268,8 +418,24 @@ def test_a_bundle_knows_the_exported_names(run_command):
     lab.export("videos")
     run_command("report run --bundle run.zip --compact")
     bundle = open_records("run.zip", whole=True)
-    assert read_scores(lab.evaluate("videos", elsewhere=True), store=bundle) == lab.truth
-    assert {entry.folder for entry in bundle.export_log.read()} == {""}
+    assert read_scores(lab.evaluate("videos", elsewhere="input"), store=bundle) == lab.truth
+    assert {entry.folder for entry in bundle.export_log.read()} == {"videos"}
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("without_figures")
+def test_a_bundle_has_no_folder_of_an_export_or_of_an_omitted_file(run_command):
+    lab = Lab()
+    Path("private").mkdir()
+    for folder in ("private/videos-1", "private/videos-2"):
+        lab.retrain()
+        lab.export(folder)
+        lab.evaluate(folder, out="private/eval")
+    run_command("report run --import private/eval --bundle run.zip")
+    with zipfile.ZipFile("run.zip") as bundle:
+        content = b"".join(map(bundle.read, bundle.namelist()))
+    assert b"000_eval_results.json" in content
+    assert b"private/" not in content
 
 
 def run_scroll(run_command, metric):
