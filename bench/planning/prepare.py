@@ -137,6 +137,25 @@ class PreparedWork:
         return select_shard(self.grid, self.shard)
 
 
+@dataclass(frozen=True)
+class _RunCommand:
+    """A `run` command and its videos, before its results folder is opened.
+
+    Attributes:
+        given: The user's options.
+        options: These options, completed by the joined table or by the repair.
+        selection: The names and groups in `--methods`.
+        repair: The repair that `--redo mixed` asks for, or None.
+    """
+
+    given: RunOptions
+    options: RunOptions
+    plugins: Catalog
+    planned: PlannedRun
+    selection: Collection[str]
+    repair: Repair | None
+
+
 @gc_disabled()
 def prepare_run(options: RunOptions) -> PreparedWork:
     """Plan a `run` command. Stored videos of the same command are reused, whatever their keys."""
@@ -144,15 +163,16 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     named_store = open_store(options.out) if options.out else None
     table = find_table_to_join(options.join, named_store)
     with join_in_new_folder(table):
-        return _prepare_run(options, shard, named_store, table)
+        command = _list_videos(options, named_store, table)
+        work, folder_notes = _open_results_folder(command, named_store, table)
+        work, release_notes = _adopt_stored_keys(command, work)
+        _check_plan(command, work)
+        work = _explain_plan(command, work, folder_notes, release_notes)
+    return replace(work, shard=shard)
 
 
-def _prepare_run(
-    options: RunOptions, shard: tuple[int, int], named_store: Store | None, table: Table | None
-) -> PreparedWork:
-    out, redo = options.out, options.redo
-
-    # 1. Load the plugins and the profile, and list the videos.
+def _list_videos(options: RunOptions, named_store: Store | None, table: Table | None) -> _RunCommand:
+    """Load the plugins and the profile, and list the videos."""
     profile = options.profile or (choose_profile(table) if table else DEFAULT_RUN_PROFILE)
     options = replace(options, profile=profile, plugins=_absolute_paths(options.plugins))
     plugins = find_plugins(options.plugins)
@@ -165,19 +185,25 @@ def _prepare_run(
     repair = None
     if table is not None:
         options, plugins = take_table_options(table, options, plugins, named_store)
-    elif redo == "mixed":
-        options = replace(options, out=out or _find_default_folder(options))
+    elif options.redo == "mixed":
+        options = replace(options, out=options.out or _find_default_folder(options))
         repair = Repair(options, plugins, open_store(options.out))
         options = repair.restore_options()
-    plan_run = partial(_plan_run, options, plugins)
-    planned = plan_run(())
+    planned = _plan_run(options, plugins, ())
     if repair is None:
         note_default_prompts(options, planned.grid.profile)
-
-    # 2. Open the results folder, whose default name depends on the grid, and keep the settings of its scores.
-    earlier_plans = list(plan_with_inheritance(planned, plan_run))
     selection = planned.catalog.find_method_names(split_commas(options.methods))
-    folder = options.out or _find_folder_to_resume([planned, *earlier_plans], selection)
+    return _RunCommand(given, options, plugins, planned, selection, repair)
+
+
+def _open_results_folder(
+    command: _RunCommand, named_store: Store | None, table: Table | None
+) -> tuple[PreparedWork, list[str]]:
+    """Open the results folder, whose default name depends on the grid, and keep the settings of its scores."""
+    options, planned = command.options, command.planned
+    plan_run = partial(_plan_run, options, command.plugins)
+    earlier_plans = list(plan_with_inheritance(planned, plan_run))
+    folder = options.out or _find_folder_to_resume([planned, *earlier_plans], command.selection)
     store = named_store or open_store(folder or default_folder(planned.grid, planned.catalog))
     grid, catalog, settings, notes = keep_inherited_settings(planned, earlier_plans, store, plan_run)
     settings = select_variant(settings, catalog, store.info_or_none(), options.overrides, use_fetched=True)
@@ -189,38 +215,51 @@ def _prepare_run(
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     if table is not None:
         check_results_folder(table, store)
-        grid, model_notes = leave_out_table_models(table, grid, catalog, selection)
+        grid, model_notes = leave_out_table_models(table, grid, catalog, command.selection)
         table, metric_notes = check_table_metrics(table, grid, catalog)
         notes += [*model_notes, *metric_notes]
+    return PreparedWork(grid, catalog, store, table=table), notes
 
-    # 3. Adopt the keys of stored videos that are still valid, although a limit, a path or the release has changed.
-    grid, catalog, release_notes = adopt_stored_videos(grid, catalog, store)
-    if table is not None:
-        grid = keep_own_videos(table, grid, catalog, store, profile)
+
+def _adopt_stored_keys(command: _RunCommand, work: PreparedWork) -> tuple[PreparedWork, Sequence[str]]:
+    """Adopt the keys of stored videos that are still valid, although a limit, a path or the release has changed."""
+    given, store = command.given, work.store
+    grid, catalog, notes = adopt_stored_videos(work.grid, work.catalog, store)
+    if work.table is not None:
+        grid = keep_own_videos(work.table, grid, catalog, store, given.profile)
     grid = keep_accepted_videos(grid, catalog, store)
-    if repair is not None:
-        grid = repair.select_cells(grid)
+    if command.repair is not None:
+        grid = command.repair.select_cells(grid)
     unkeyed = {name: select_unkeyed_settings(catalog.methods[name].cls, grid.methods[name]) for name in grid.methods}
-    grid = replace(grid, unkeyed_settings=unkeyed)
-    grid = replace(grid, profile_source=given.profile, overrides=given.overrides)
-    notes += note_changed_settings(grid, store)
+    grid = replace(grid, unkeyed_settings=unkeyed, profile_source=given.profile, overrides=given.overrides)
+    return replace(work, grid=grid, catalog=catalog), notes
 
-    # 4. Check the plan, and report what the user should know before it starts.
+
+def _check_plan(command: _RunCommand, work: PreparedWork) -> None:
+    """Refuse a plan that cannot run, or that conflicts with the stored videos."""
+    grid, catalog, store = work.grid, work.catalog, work.store
     check_device_names(grid, catalog)
     refuse_unusable_pipelines(grid, catalog, store)
-    if repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
-        refuse_ignored_run_settings(given, planned.grid)
+    if command.repair is None:  # A repair takes its prompts, seeds and metrics from the stored videos.
+        refuse_ignored_run_settings(command.given, command.planned.grid)
         check_run(grid, catalog, store, partial(has_acceptable_edit, grid, catalog, store))
     refuse_changed_files(grid, catalog, store)
-    notes += note_edited_plugins(grid, catalog, store)
+
+
+def _explain_plan(
+    command: _RunCommand, work: PreparedWork, folder_notes: Sequence[str], release_notes: Sequence[str]
+) -> PreparedWork:
+    """Log what the user should know before the start, and add the formats and the advice on tables to the plan."""
+    grid, catalog, store, table = work.grid, work.catalog, work.store, work.table
+    notes = [*folder_notes, *note_changed_settings(grid, store), *note_edited_plugins(grid, catalog, store)]
     if table is None or ABLATED_MODEL not in table.rows:
-        notes += _note_missing_complete_model(selection, grid, store)
+        notes += _note_missing_complete_model(command.selection, grid, store)
     table_advice = ""
     reuse_notes: tuple[str, ...] = ()
-    if not out and table is None:
+    if not command.given.out and table is None:
         table_advice = advise_joining_table(grid, catalog, store)
-        reuse_notes = note_reusable_run(grid, store, table_advice) if redo != "all" else ()
-    elif repair is None and table is None and (table_advice := advise_matching_folder(grid, store)):
+        reuse_notes = note_reusable_run(grid, store, table_advice) if command.given.redo != "all" else ()
+    elif command.repair is None and table is None and (table_advice := advise_matching_folder(grid, store)):
         notes.append(table_advice)
     grid, format_notes = with_native_formats(grid, catalog, store)
     if table is not None:
@@ -230,10 +269,12 @@ def _prepare_run(
     grid = replace(grid, unsupported_sizes=find_unsupported_sizes(grid, catalog))
     for warning in (*describe_unsupported_sizes(grid), *describe_unknown_words(grid, catalog)):
         log_message(f"warning: {warning}")
-    for warning in (*describe_load_problems(grid.methods, grid), *describe_incomplete_programs(grid, catalog, options)):
+    for warning in describe_load_problems(grid.methods, grid):
+        log_message(f"warning: {warning}")
+    for warning in describe_incomplete_programs(grid, catalog, command.options):
         log_message(f"warning: {warning}")
     _check_plugins(grid, catalog)
-    return PreparedWork(grid, catalog, store, shard, table_advice=table_advice, table=table)
+    return replace(work, grid=grid, table_advice=table_advice)
 
 
 def _note_missing_complete_model(selection: Collection[str], grid: Grid, store: Store) -> list[str]:
