@@ -8,7 +8,7 @@ Example:
 import csv
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from bench._system.console import join_words, normalize_nfc
 from bench._system.grouping import group_by
@@ -112,9 +112,15 @@ def list_stored_titles(run: RunRecords) -> list[tuple[str, str]]:
     return list(dict.fromkeys(titles))
 
 
-def select_models(
-    info: RunInfo, records: Sequence[Record], text: str, stored_titles: Titles = ()
-) -> tuple[RunInfo, tuple[Record, ...]]:
+class ModelSelection(NamedTuple):
+    """The results of the selected models. `names_published` says whether a published model was selected too."""
+
+    info: RunInfo
+    records: tuple[Record, ...]
+    names_published: bool
+
+
+def select_models(info: RunInfo, records: Sequence[Record], text: str, stored_titles: Titles = ()) -> ModelSelection:
     """Keep the models named by `--methods`. Published models are filtered only if it names some of them, too.
 
     A model can also be selected by one of its `stored_titles`.
@@ -148,7 +154,7 @@ def select_models(
     )
     if published_titles:
         info = replace(info, settings=_filter_published_models(info.settings, published_titles))
-    return info, tuple(shown)
+    return ModelSelection(info, tuple(shown), names_published=bool(published_titles))
 
 
 def _list_groups(info: RunInfo) -> dict[str, Sequence[str]]:

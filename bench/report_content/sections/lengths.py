@@ -95,7 +95,7 @@ def _ends_within(record: Record, options: ReportOptions) -> bool:
 
 def _select_models(sources: Sources, methods: Sequence[str]) -> Sources:
     """Keep some models. A title loses the folder's name that told it apart from a model of another block."""
-    info, records = select_models(
+    info, records, _ = select_models(
         sources.info, sources.records, ",".join(sorted(methods, key=sources.info.methods.index))
     )
     titles = {record.method: record.title for record in records}
