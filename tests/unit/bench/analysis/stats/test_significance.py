@@ -40,7 +40,7 @@ def test_smallest_sign_flip_p_value_is_two_over_the_number_of_patterns() -> None
     assert p == 2 / 2**4
 
 
-def test_random_sign_flips_approach_the_exact_value_and_never_reach_zero() -> None:
+def test_neither_exact_nor_random_sign_flips_give_a_p_value_of_zero() -> None:
     rng = np.random.default_rng(0)
     exact, _ = sign_flips(rng.normal(0.4, 1.0, size=EXACT_UP_TO))
     many, is_exact = sign_flips(np.full(60, 1.0))
