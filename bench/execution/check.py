@@ -53,7 +53,7 @@ NUM_FRAMES = 27
 """The length of the test videos: short, and not a multiple of common chunk sizes."""
 
 MAX_LISTED_FILES = 12
-"""The number of watched files that are named besides the checkpoints. A repository has hundreds of modules."""
+"""The number of watched files that are listed besides checkpoints and named files. A repository has hundreds."""
 
 CONSTRUCTION_CHECK = "it is a dataclass whose settings have defaults or are set in the profile"
 LAST_METHOD_CHECK = "it leaves the shared first chunk unchanged"
@@ -223,12 +223,12 @@ class _MethodTrial:
         versions = ignore_written([identity.tag_unwatched(video.generation.fingerprints) for video in self._videos])
         entries = [entry for version in versions for entry in version.items()]
         names = sorted({strip_location(name) for name, fingerprint in entries if fingerprint not in PLACEHOLDERS})
-        checkpoints = list(filter(is_checkpoint, names))
-        modules = [name for name in names if name.endswith(".py")]
-        others = [name for name in names if name not in (*checkpoints, *modules)]
+        named = identity.list_named_files()
+        inputs = [name for name in names if is_checkpoint(name) or name in named]
+        others = sorted((name for name in names if name not in inputs), key=lambda name: name.endswith(".py"))
         lines = [
-            f"watched checkpoints: {', '.join(checkpoints) or 'none'}. To watch another file, name it in a setting",
-            f"other watched files: {abbreviate([*others, *modules], MAX_LISTED_FILES)}" if others or modules else "",
+            f"watched checkpoints and named files: {', '.join(inputs) or 'none'}. To add a file, name it in a setting",
+            f"other watched files: {abbreviate(others, MAX_LISTED_FILES)}" if others else "",
         ]
         return "\n".join(map(escape_text, filter(None, lines)))
 

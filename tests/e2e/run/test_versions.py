@@ -262,6 +262,20 @@ def save_checkpoints(level):
 
 
 @pytest.mark.slow
+def test_check_lists_every_watched_file_that_a_setting_names(capsys):
+    named = ["echo.npy", "start.mp4", "style", "words.txt"]
+    read = [f"data/{number}.txt" for number in range(20)]  # More than are listed, and all sort before the named ones.
+    write(dict.fromkeys([*named, *read, "notes.log"], 100))
+    fields = f"echo: Path = Path({named[0]!r}); others: tuple[str, ...] = {(*named[1:], 'notes.log')}"
+    body = f"level = max(int(Path(name).read_text()) for name in [self.echo, *self.others, *{read}])"
+    write({"model.py": define_method("ours", body, fields=fields)})
+    assert call("check", "model.py", "--size", "16") == 0
+    output = " ".join(capsys.readouterr().out.split())
+    assert f"watched checkpoints and named files: {', '.join(named)}. To add" in output
+    assert "other watched files: data/0.txt" in output
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("way", LOADERS)
 def test_a_checkpoint_that_only_the_running_code_reveals_is_watched(way, monkeypatch, capsys):
     file, expression = LOADERS[way]
