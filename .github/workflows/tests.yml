@@ -19,6 +19,9 @@ jobs:
     timeout-minutes: ${{ github.event_name == 'workflow_dispatch' && 180 || 60 }}
     steps:
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # The number of commits selects the part.
+          filter: blob:none
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
         with:

@@ -16,12 +16,23 @@ needs_linux = pytest.mark.skipif(sys.platform != "linux", reason="needs GNU tail
 
 PROGRAMS = {
     "bin/apt-get": "",
-    "bin/git": 'if [ "$1" = rev-parse ]; then echo "$COMMIT"; else printf "README.md\\0"; fi',
     "bin/python3": 'if [ "$1" = --version ]; then echo Python 3.0.0; else cp -R "$VENV" "$3"; fi',
     "venv/bin/pip": "",
     "venv/bin/tox": 'echo called: tox "$@"; case "$*" in *"$FAILING"*) exit 1 ;; esac',
 }
 """Stand-ins, so that the script installs and tests nothing."""
+
+
+def git(*arguments):
+    """Run git without the user's configuration, and return its output."""
+    author = {"NAME": "test", "EMAIL": "test@example.org"}
+    variables = {f"GIT_{role}_{key}": value for role in ("AUTHOR", "COMMITTER") for key, value in author.items()}
+    variables |= {"GIT_CONFIG_GLOBAL": os.devnull, "PATH": os.environ["PATH"]}
+    return subprocess.run(["git", *arguments], env=variables, capture_output=True, text=True, check=True).stdout.strip()
+
+
+def commit():
+    git("commit", "--allow-empty", "--message", "change")
 
 
 @pytest.fixture
@@ -33,9 +44,12 @@ def run_ci(workdir):
     write({"tests/cluster/install": ""} | {name: f"#!/bin/sh\n{text}\n" for name, text in PROGRAMS.items()})
     for name in PROGRAMS:
         (workdir / name).chmod(0o755)
+    git("init")
+    git("add", ".ci", "README.md", ".python-version", "tests")
+    commit()
 
-    def run(*arguments, commit="0" * 40, failing="no step"):
-        variables = {"COMMIT": commit, "FAILING": failing, "VENV": str(workdir / "venv")}
+    def run(*arguments, failing="no step"):
+        variables = {"FAILING": failing, "VENV": str(workdir / "venv")}
         environment = os.environ | variables | {"PATH": f"{workdir / 'bin'}:{os.environ['PATH']}"}
         result = subprocess.run(
             ["bash", ".ci/run", *arguments], env=environment, capture_output=True, text=True, check=False
@@ -68,14 +82,36 @@ def test_all_runs_every_step_once_and_continues_after_a_failure(run_ci):
 
 @needs_linux
 @pytest.mark.slow
-@pytest.mark.parametrize(("digit", "part"), list(zip("89af", "1234", strict=True)))
-def test_the_commit_selects_the_part_and_the_printed_command_repeats_it(run_ci, digit, part):
-    code, output, calls = run_ci(commit="0" + digit * 39)
+def test_the_printed_command_repeats_the_selected_part_at_another_commit(run_ci):
+    code, output, calls = run_ci()
     assert code == 0
     assert calls[:2] == ["tox", "tox -e light"]
-    assert list_parts_of("slow", calls) == ["core", part]
-    arguments = output.rpartition("bash .ci/run ")[2].split()
-    assert run_ci(*arguments, commit="5" * 40)[2] == calls
+    assert list_parts_of("slow", calls) == ["core", "2"]
+    commit()
+    assert run_ci(*output.rpartition("bash .ci/run ")[2].split())[2] == calls
+
+
+@needs_linux
+@pytest.mark.slow
+def test_four_consecutive_commits_run_all_parts_although_they_are_merges(run_ci):
+    parts = []
+    for number in range(4):
+        git("switch", "--create", f"topic-{number}")
+        commit()
+        git("switch", "-")
+        git("merge", "--no-ff", "--no-edit", f"topic-{number}")
+        parts += list_parts_of("slow", run_ci()[2])[1:]
+    assert sorted(parts) == ["1", "2", "3", "4"]
+
+
+@needs_linux
+@pytest.mark.slow
+def test_a_shallow_clone_does_not_always_run_the_same_part(run_ci):
+    for _ in range(4):
+        commit()
+        head = git("rev-parse", "HEAD")
+        write({".git/shallow": head + "\n"})  # As after `git clone --depth 1`.
+        assert list_parts_of("slow", run_ci()[2]) == ["core", "1234"[int(head[:8], 16) % 4]]
 
 
 @needs_linux
