@@ -1,10 +1,11 @@
 """Read pretrained checkpoints safely, rename their tensors, and load them strictly into models.
 
 No code in a checkpoint is ever run. Pickled checkpoints often contain more than tensors, such as a trainer's settings.
-Instances of classes that torch does not allow are ignored (see `generators.pickled_checkpoints`), so that one unknown
-class does not make a file of many GB unusable.
+These objects are ignored (see `generators.pickled_checkpoints`), so that one unknown class does not make a file of many
+GB unusable. Only the requested tensors are mapped (see `generators.stored_tensors`), so a file may exceed the RAM.
 
 Example:
+    >>> import torch
     >>> state = {"to_kv": torch.zeros(4), "betas": torch.zeros(9)}
     >>> rename_tensors(state, {"to_kv": ("to_k", "to_v"), "betas": ()}, "an attention")
     {'to_k': tensor([0., 0.]), 'to_v': tensor([0., 0.])}
@@ -12,21 +13,30 @@ Example:
 
 import pickle
 import re
+import struct
 import zipfile
+import zlib
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-import torch
-from safetensors.torch import load_file
 from torch import Tensor, nn
 
-from generators.pickled_checkpoints import load_ignoring_objects
+from generators.loading_memory import loading_from
+from generators.pickled_checkpoints import RefusedCodeError, index_archive, index_legacy_file
+from generators.stored_tensors import StoredTensor, index_safetensors
 from generators.weights import MissingWeightsError
-from generators.weights.integrity import PICKLE_EXTENSIONS, is_intact_legacy_checkpoint
+from generators.weights.integrity import LEGACY_CHECKPOINT, PICKLE_EXTENSIONS
 
 Tensors = dict[str, Tensor]
+
+_FORMAT_ERRORS = (
+    *(pickle.UnpicklingError, zipfile.BadZipFile, zlib.error, struct.error),
+    *(EOFError, ValueError, LookupError, TypeError, AttributeError, RuntimeError),
+)
+"""The exceptions that the bytes of a damaged file can cause."""
 
 
 class CheckpointError(ValueError):
@@ -43,7 +53,7 @@ def read_tensors(path: Path, *entries: str) -> Tensors:
     """
     if not path.is_file():
         if shards := sorted(path.glob("*.safetensors")):
-            return {name: tensor for shard in shards for name, tensor in load_file(shard).items()}
+            return {name: tensor for shard in shards for name, tensor in read_tensors(shard).items()}
         files = sorted(file for file in path.glob("*") if file.suffix in PICKLE_EXTENSIONS)
         if len(files) != 1:
             file_names = ", ".join(file.name for file in files) or "none"
@@ -52,44 +62,47 @@ def read_tensors(path: Path, *entries: str) -> Tensors:
                 f"Download it again"
             )
         path = files[0]
-    content = load_file(path) if path.suffix == ".safetensors" else _open_pickle(path)
+    stored = index_tensors(path, *entries)
+    with _explain_errors(path):
+        return {re.sub(r"^(_forward_)?module\.", "", name): tensor.load() for name, tensor in stored.items()}
+
+
+def index_tensors(file: Path, *entries: str) -> dict[str, StoredTensor]:
+    """Return the state dict of a file without reading its values. See `read_tensors` for `entries`."""
+    with _explain_errors(file):
+        with file.open("rb") as stream:
+            start = stream.read(len(LEGACY_CHECKPOINT))
+        if start.startswith(b"PK\3\4"):
+            content = index_archive(file)
+        else:
+            content = index_legacy_file(file) if start == LEGACY_CHECKPOINT else index_safetensors(file)
     for entry in entries:
-        if isinstance(content, dict) and content.get(entry):
+        if isinstance(content, dict) and isinstance(content.get(entry), dict) and content[entry]:
             content = content[entry]
     items = content.items() if isinstance(content, dict) else ()
-    named = ((name, value) for name, value in items if isinstance(name, str) and isinstance(value, Tensor))
-    tensors = {re.sub(r"^(_forward_)?module\.", "", name): value for name, value in named}
+    tensors = {name: value for name, value in items if isinstance(name, str) and isinstance(value, StoredTensor)}
     if not tensors:
-        raise CheckpointError(
-            f"{path} contains no named tensors, either at the top level or under {' or '.join(entries)}. Check that "
-            f"it is a model checkpoint"
-        )
+        places = f", either at the top level or under {' or '.join(entries)}" if entries else ""
+        raise CheckpointError(f"{file} contains no named tensors{places}. Check that it is a model checkpoint")
     return tensors
 
 
-def _open_pickle(path: Path) -> Any:
-    """Load a file written by `torch.save`. Tensors are memory-mapped if the format allows it."""
-    unsafe_classes: list[str] = []
+@contextmanager
+def _explain_errors(file: Path) -> Iterator[None]:
+    """Raise MemoryError or CheckpointError if the block cannot read a file."""
     try:
-        if not zipfile.is_zipfile(path):  # the format of torch before 1.6
-            return torch.load(path, map_location="cpu", weights_only=True)
-        unsafe_classes = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(path))
-        if unsafe_classes:
-            return load_ignoring_objects(path)
-        return torch.load(path, map_location="cpu", weights_only=True, mmap=True)
-    except (RuntimeError, pickle.UnpicklingError, EOFError, ValueError, OSError) as error:
-        if isinstance(error, pickle.UnpicklingError) and is_intact_legacy_checkpoint(path):
-            raise CheckpointError(
-                f"{path} has the format of PyTorch before 1.6, which loads safely only with PyTorch 2.15 or older, and "
-                "only without pickled code. With such a version, load it with `weights_only=True` and save it again"
-            ) from error
+        with loading_from(file):
+            yield
+    except RefusedCodeError as error:
+        raise CheckpointError(
+            f"{file} contains objects other than tensors ({error}) and was not loaded. Download it again, or ask its "
+            "authors for a safetensors file"
+        ) from error
+    except OSError as error:
+        raise CheckpointError(f"{file} cannot be read: {error.strerror}") from error
+    except _FORMAT_ERRORS as error:
         reason = next(iter(str(error).splitlines()), "") or type(error).__name__
-        if unsafe_classes:
-            raise CheckpointError(
-                f"{path} contains objects other than tensors ({', '.join(unsafe_classes)}) and was not loaded: "
-                f"{reason}. Download it again, or ask its authors for a safetensors file"
-            ) from error
-        raise CheckpointError(f"{path} is corrupt or not a PyTorch checkpoint: {reason}. Download it again") from error
+        raise CheckpointError(f"{file} is corrupt or not a PyTorch checkpoint: {reason}. Download it again") from error
 
 
 def rename_tensors(tensors: Mapping[str, Tensor], rules: Mapping[str, str | tuple[str, ...]], whole: str) -> Tensors:
@@ -138,8 +151,9 @@ def write_networks(networks: Mapping[str, Any], tensors: Mapping[str, Tensors], 
     """Load each model's tensors and save it to `out / name`. Nothing is written unless all models match."""
     for name, network in networks.items():
         load_strict(network, tensors[name], f"{source} ({name})")
-    for name, network in networks.items():
-        network.save_pretrained(out / name)
+    with loading_from(source):
+        for name, network in networks.items():
+            network.save_pretrained(out / name)
 
 
 def load_strict(module: nn.Module, state: Mapping[str, Tensor], source: str) -> None:

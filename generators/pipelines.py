@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from generators.frames import require_finite_decoding
 from generators.load_times import loading_weights, timed_imports
+from generators.loading_memory import loading_from
 from generators.missing_keys import require_all_keys
 from generators.weights import MissingWeightsError
 from generators.weights.integrity import WEIGHT_EXTENSIONS
@@ -190,7 +191,7 @@ def load_pipeline(
     for name in inspect.signature(pipeline_class).parameters:
         if name not in (components or {}):
             check_quantization(folder / name, settings.variant)
-    with quiet_libraries(), require_all_keys(folder):
+    with quiet_libraries(), require_all_keys(folder), loading_from(folder):
         pipeline = pipeline_class.from_pretrained(
             folder,
             dtype={**precisions, "default": torch_dtype(settings.dtype)} if precisions else torch_dtype(settings.dtype),
@@ -214,7 +215,7 @@ def load_network(network_class: Any, folder: Path, settings: PipelineSettings) -
         raise MissingWeightsError(f"{folder} has no config.json, so it is not a model folder. Download it again")
     variant = settings.variant if any(folder.glob(f"*.{settings.variant}.*")) else ""
     check_quantization(folder, variant)
-    with quiet_libraries(), require_all_keys(folder):
+    with quiet_libraries(), require_all_keys(folder), loading_from(folder):
         return network_class.from_pretrained(
             folder,
             dtype=torch_dtype(settings.dtype),

@@ -6,15 +6,23 @@ T5-XXL and mT5-XXL are larger than the video models, and run only once per promp
 import gc
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import torch
 from torch import Tensor
 
+from generators.checkpoints import index_tensors
+from generators.loading_memory import loading_from
 from generators.missing_keys import require_all_keys
 from generators.offloading import offload_blocks
 from generators.pipelines import quiet_libraries, torch_dtype
+from generators.stored_tensors import LazySlice, StoredTensor
+from generators.weights import MissingWeightsError
+from generators.weights.integrity import list_shards
 from generators.weights.quantization import check_quantization
+
+CHECKPOINT_FILES = ("model.safetensors", "pytorch_model.bin")
+"""The names of an encoder's checkpoint, in transformers' order of preference. Each may be split into shards."""
 
 OFFLOADED_BATCH = 16
 """The number of texts that share one pass of an offloaded encoder's blocks through the GPU."""
@@ -40,16 +48,14 @@ def encode_texts(
     An embedding does not depend on the other texts, not even by rounding, because the batch size is fixed.
 
     Args:
-        folder: Folder with a transformers encoder (T5, mT5, ...) and its tokenizer. Pickles are loaded as weights only.
+        folder: Folder with a transformers encoder (T5, mT5, ...) and its tokenizer.
         offload: Keep only one block of the encoder on the device at a time.
     """
-    from transformers import AutoModelForTextEncoding, AutoTokenizer
+    from transformers import AutoTokenizer
 
-    check_quantization(folder)
     with quiet_libraries(), torch.no_grad():
         tokenizer = AutoTokenizer.from_pretrained(folder, local_files_only=True)
-        with require_all_keys(folder):
-            encoder = AutoModelForTextEncoding.from_pretrained(folder, dtype=torch_dtype(dtype), local_files_only=True)
+        encoder = load_encoder(folder, dtype)
         if offload:
             offload_blocks(encoder.eval().encoder, device)
         else:
@@ -69,3 +75,32 @@ def encode_texts(
     gc.collect()
     torch.cuda.empty_cache()
     return embeddings
+
+
+def load_encoder(folder: Path, dtype: str) -> Any:
+    """Load the encoder of a transformers model on the CPU, one tensor at a time.
+
+    transformers would map the whole checkpoint, and more than half of mT5's 52 GB are a decoder that is never used.
+    """
+    from transformers import MODEL_FOR_TEXT_ENCODING_MAPPING, AutoConfig
+
+    check_quantization(folder)
+    config = AutoConfig.from_pretrained(folder, local_files_only=True, trust_remote_code=False)
+    encoder_class = MODEL_FOR_TEXT_ENCODING_MAPPING.get(type(config), None)
+    if encoder_class is None:
+        raise ValueError(f"{folder} holds a model of the type {config.model_type}: use a text encoder, such as T5")
+    stored = _index_checkpoint(folder)
+    if "shared.weight" in stored and stored["shared.weight"] == stored.get("encoder.embed_tokens.weight"):
+        del stored["encoder.embed_tokens.weight"]  # transformers would convert both, and only then tie them.
+    state = {name: LazySlice(tensor) for name, tensor in stored.items()}
+    with require_all_keys(folder), loading_from(folder):
+        return encoder_class.from_pretrained(None, config=config, state_dict=state, dtype=torch_dtype(dtype))
+
+
+def _index_checkpoint(folder: Path) -> dict[str, StoredTensor]:
+    for name in CHECKPOINT_FILES:
+        if (folder / name).is_file():
+            return index_tensors(folder / name)
+        if shards := list_shards(folder / f"{name}.index.json"):
+            return {key: tensor for shard in shards for key, tensor in index_tensors(folder / shard).items()}
+    raise MissingWeightsError(f"{folder} contains neither {' nor '.join(CHECKPOINT_FILES)}. Download it again")

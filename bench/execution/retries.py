@@ -20,6 +20,7 @@ from bench.failures.policy import decide, is_loss, merge_failures
 from bench.planning.estimates.pipeline_memory import SMALLEST_VIDEO
 from bench.planning.hardware import GIGABYTE, describe_tiling_remedy, describe_unfused_attention, estimate_gpu_gb
 from bench.store.records import Failure
+from generators.loading_memory import RAM_ADVICE
 
 RunnerState = Literal["new", "loaded", "needs reload"]
 """A runner is "loaded" once it has finished a video. A failure before that, or unloading, makes its loader run again.
@@ -113,7 +114,7 @@ class RetryingMethod:
         if remedy == "no counting":
             self.may_count_flops = False
             return True
-        if remedy == "offload":
+        if remedy == "offload" and RAM_ADVICE not in failure.reason:  # Offloading and tiles save no RAM.
             self.unload()
             option = self._settings.get(OFFLOAD)
             self._replace_runner(next_offload(self._settings, self._name))

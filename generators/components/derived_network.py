@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import Any, Self
 
 import torch
-from safetensors import safe_open
-from safetensors.torch import load_file, save_file
+from safetensors.torch import save_file
 from torch import Tensor, nn
 
-from generators.checkpoints import CheckpointError, load_strict
+from generators.checkpoints import CheckpointError, load_strict, read_tensors
 from generators.weights import MissingWeightsError
+from generators.weights.integrity import read_safetensors_header
 
 CONFIG_FILE = "config.json"
 WEIGHTS_FILE = "diffusion_pytorch_model.safetensors"
@@ -85,7 +85,7 @@ def load_derived_network[N: DerivedNetwork](
     with torch.device("meta"):
         network = build(folder / CONFIG_FILE)
     source = str(folder / WEIGHTS_FILE)
-    state: dict[str, Tensor] = load_file(folder / WEIGHTS_FILE)  # On the CPU: the device gets only the copy below.
+    state = read_tensors(folder / WEIGHTS_FILE)  # On the CPU: the device gets only the copy below.
     expected = required_base_fingerprint(folder)
     if expected:
         if base is None:
@@ -106,8 +106,8 @@ def load_derived_network[N: DerivedNetwork](
 
 def required_base_fingerprint(folder: Path) -> str:
     """Return the fingerprint of the base model that the network in `folder` needs; empty if it needs none."""
-    with safe_open(folder / WEIGHTS_FILE, framework="pt") as file:
-        metadata: dict[str, str] = file.metadata() or {}
+    header = read_safetensors_header(folder / WEIGHTS_FILE) or {}  # Loading reports a damaged file.
+    metadata: dict[str, str] = header.get("__metadata__") or {}
     return metadata.get(BASE_FINGERPRINT_KEY, "")
 
 

@@ -33,7 +33,7 @@ TRUNCATED = "is truncated or corrupt"
 
 _LFS_POINTER = b"version https://git-lfs"
 _WEB_PAGES = (b"<!doctype html", b"<html")
-_LEGACY_CHECKPOINT = pickle.dumps(0x1950A86A20F9469CFC6C, protocol=2)
+LEGACY_CHECKPOINT = pickle.dumps(0x1950A86A20F9469CFC6C, protocol=2)
 """The magic number at the start of a checkpoint that PyTorch wrote before version 1.6."""
 
 _BYTES_PER_ELEMENT = {"Double": 8, "Long": 8, "Float": 4, "Int": 4, "Half": 2, "BFloat16": 2, "Short": 2}
@@ -106,17 +106,10 @@ def describe_damage(file: Path) -> str:
         return f"cannot be read ({error.strerror})"
 
 
-def is_intact_legacy_checkpoint(file: Path) -> bool:
-    """Return whether a file is a complete checkpoint in the format that PyTorch wrote before version 1.6."""
-    with file.open("rb") as stream:
-        start = stream.read(len(_LEGACY_CHECKPOINT))
-    return start == _LEGACY_CHECKPOINT and _is_complete_legacy_checkpoint(file)
-
-
 def reveals_truncation(file: Path) -> bool:
     """Return whether a file has a format in which `describe_damage` would notice a missing end."""
     with file.open("rb") as stream:
-        is_checkpoint = stream.read(len(_LEGACY_CHECKPOINT)).startswith((b"PK", _LEGACY_CHECKPOINT))
+        is_checkpoint = stream.read(len(LEGACY_CHECKPOINT)).startswith((b"PK", LEGACY_CHECKPOINT))
     return file.suffix in (".safetensors", ".json") or (file.suffix in PICKLE_EXTENSIONS and is_checkpoint)
 
 
@@ -130,9 +123,9 @@ def _is_complete(file: Path, start: bytes) -> bool:
         return True
     if start.startswith(b"PK"):
         return zipfile.is_zipfile(file)
-    if start.startswith(_LEGACY_CHECKPOINT):
+    if start.startswith(LEGACY_CHECKPOINT):
         return _is_complete_legacy_checkpoint(file)
-    return any(start) and not _LEGACY_CHECKPOINT.startswith(start)  # Some download tools first fill a file with zeros.
+    return any(start) and not LEGACY_CHECKPOINT.startswith(start)  # Some download tools first fill a file with zeros.
 
 
 def _parse_json(text: bytes) -> Any:

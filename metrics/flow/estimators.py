@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import io
-import pickle
 import warnings
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -17,7 +16,7 @@ from metrics.flow.dis import DenseInverseSearch
 from metrics.flow.raft import MODEL_FILES, RELEASES, load_pretrained_raft, load_raft
 from metrics.runtime.library_logging import mute_logging
 from metrics.runtime.precision import inference
-from metrics.runtime.weights import fingerprint_files, reject_legacy_format
+from metrics.runtime.weights import fingerprint_files, read_tensors
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -167,11 +166,9 @@ def _load_ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
     try:
         with _mute_ptlflow():
             model: Any = ptlflow.get_model(name)
-        state = torch.load(checkpoint, map_location="cpu", weights_only=True)["state_dict"]
-    except (ValueError, KeyError, TypeError, RuntimeError, pickle.UnpicklingError) as error:
-        if isinstance(error, pickle.UnpicklingError):
-            reject_legacy_format(Path(checkpoint))
+    except (ValueError, KeyError, TypeError, RuntimeError) as error:
         raise WeightsError(f"ptlflow cannot load {name!r} with the checkpoint {checkpoint}: {error}") from error
+    state = read_tensors(Path(checkpoint), "state_dict")
     try:
         model.load_state_dict(state)
     except RuntimeError as error:  # the original message lists every tensor

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import json
+import os
 import pickle
 import struct
 import typing
-from collections.abc import Mapping
+import zipfile
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -110,7 +114,7 @@ def load_tensors(network: nn.Module, tensors: Mapping[str, Tensor], file: Path, 
 def load_pretrained(network_class: Any, folder: Path, **options: object) -> Any:
     """Load a transformers model in evaluation mode. Raise `WeightsError` instead of initializing missing weights."""
     try:
-        with quiet_transformers():
+        with quiet_transformers(), explain_lack_of_memory(folder):
             network, report = network_class.from_pretrained(
                 folder, local_files_only=True, output_loading_info=True, **options
             )
@@ -123,7 +127,29 @@ def load_pretrained(network_class: Any, folder: Path, **options: object) -> Any:
     return network.eval()
 
 
-def reject_legacy_format(file: Path) -> None:
+@contextmanager
+def explain_lack_of_memory(source: Path | str) -> Iterator[None]:
+    """Raise MemoryError with advice if RAM runs out. PyTorch raises a RuntimeError, as it does for a damaged file."""
+    try:
+        yield
+    except (MemoryError, OSError, RuntimeError) as error:
+        if not isinstance(error, MemoryError) and os.strerror(errno.ENOMEM) not in str(error):
+            raise
+        raise MemoryError(
+            f"not enough memory to load {source}. Close other programs, use fewer workers, or raise the job's memory "
+            "limit. If it is a training checkpoint, save only its weights"
+        ) from error
+
+
+def _can_be_mapped(file: Path) -> bool:
+    """Return whether a checkpoint is an uncompressed archive. Mapping it leaves an optimizer's state unread."""
+    if not zipfile.is_zipfile(file):
+        return False
+    with zipfile.ZipFile(file) as archive:
+        return all(member.compress_type == zipfile.ZIP_STORED for member in archive.infolist())
+
+
+def _reject_legacy_format(file: Path) -> None:
     """Raise `WeightsError` if the format of a file explains why PyTorch's safe loader has refused it."""
     with file.open("rb") as stream:
         start = stream.read(len(_LEGACY_CHECKPOINT))
@@ -145,17 +171,18 @@ def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
     from safetensors.torch import load_file
 
     try:
-        if file.suffix == ".safetensors":
-            contents = load_file(file)
-        else:  # some official checkpoints refer to `typing.OrderedDict`, which is harmless
-            with torch.serialization.safe_globals([typing.OrderedDict]):
-                contents = torch.load(file, map_location="cpu", weights_only=True)
+        # Some official checkpoints refer to `typing.OrderedDict`, which is harmless.
+        with explain_lack_of_memory(file), torch.serialization.safe_globals([typing.OrderedDict]):
+            if file.suffix == ".safetensors":
+                contents = load_file(file)
+            else:
+                contents = torch.load(file, map_location="cpu", weights_only=True, mmap=_can_be_mapped(file))
     except (pickle.UnpicklingError, EOFError, LookupError, struct.error) as error:  # torch would advise unsafe loading
         if isinstance(error, pickle.UnpicklingError):
-            reject_legacy_format(file)
+            _reject_legacy_format(file)
         problem = "the file is truncated, is not a checkpoint, or contains pickled code, which is never run"
         raise WeightsError(f"{file} cannot be read as weights: {problem}") from error
-    except (OSError, RuntimeError, ValueError, SafetensorError) as error:
+    except (OSError, RuntimeError, ValueError, SafetensorError, zipfile.BadZipFile) as error:
         raise WeightsError(f"{file} cannot be read as weights: {error}") from error
     if entry and isinstance(contents, dict) and entry in contents:
         contents = contents[entry]
@@ -163,4 +190,5 @@ def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
         isinstance(name, str) and isinstance(value, torch.Tensor) for name, value in contents.items()
     ):
         raise WeightsError(f"{file} is not a plain state dict. If it is a training checkpoint, save only its weights.")
-    return {name: tensor.float() for name, tensor in contents.items()}
+    with explain_lack_of_memory(file):
+        return {name: tensor.to(torch.float32, copy=True) for name, tensor in contents.items()}

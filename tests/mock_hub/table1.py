@@ -1,11 +1,13 @@
 """Mock Hub repositories of the models in Table 1, with the toy networks in place of the full-size ones.
 
-File names, tensor names, nesting, shards, variants and scheduler configurations match the official repositories. Some
-official files do not specify the architecture, so `patch_toy_sizes` patches the sizes in their loaders.
+The toy weights get the released names. Wrappers and shared storages follow tests/golden/checkpoints, which
+test_released_files.py loads at full size. Some files do not specify the architecture, so `patch_toy_sizes` patches the
+sizes in their loaders.
 """
 
 import io
 import json
+from collections import defaultdict
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
@@ -36,6 +38,7 @@ from generators.streaming_t2v.network import StreamingNetwork
 from generators.weights import resolve_weights
 from tests.mock_hub import checkpoints
 from tests.mock_hub.pipelines import sentencepiece_model, tokenizer_files
+from tests.support.sparse_checkpoints import read_inventory, wrap_state
 
 Files = dict[str, bytes]
 Tensors = Mapping[str, Tensor]
@@ -73,6 +76,20 @@ def pickle_bytes(content: object) -> bytes:
     written = io.BytesIO()
     torch.save(content, written)
     return written.getvalue()
+
+
+def pickle_like(inventory_name: str, state: Tensors, **trainer: object) -> bytes:
+    """Return a checkpoint with the wrapper of a released file, in which the same kinds of tensors share a storage."""
+    inventory = read_inventory(inventory_name)
+    groups = defaultdict(list)
+    for tensor in inventory["tensors"]:
+        groups[tensor.get("shard"), tensor["storage"]].append(tensor["name"])
+    state = dict(state)
+    for names in (names for names in groups.values() if len(names) > 1):
+        endings = tuple(".".join(name.split(".")[-2:]) for name in names)
+        shared = [name for name in state if name.endswith(endings)]
+        state |= {name: state[shared[0]].detach() for name in shared}
+    return pickle_bytes(wrap_state(inventory, state) | trainer)
 
 
 def model_files(folder: Path, state: Tensors | None = None, variant: str = "fp16", **changes: Any) -> Files:
@@ -229,18 +246,21 @@ def adapter_lora() -> Files:
     for name, weight in read_state(TOY_WEIGHTS / "text_to_image/unet").items():
         block, _, layer = name.removesuffix(".weight").removesuffix(".0").rpartition(".")
         if block.endswith(("attn1", "attn2")) and layer.startswith("to_") and name.endswith("weight"):
-            prefix = f"module.{block}.processor.{layer}_lora"
+            prefix = f"{block}.processor.{layer}_lora"
             factors[f"{prefix}.down.weight"] = torch.full((2, weight.shape[1]), 0.01)
             factors[f"{prefix}.up.weight"] = torch.full((weight.shape[0], 2), 0.01)
     return {
-        "v3_sd15_adapter.ckpt": pickle_bytes({"epoch": 1, "global_step": 7, "state_dict": factors}),
+        "v3_sd15_adapter.ckpt": pickle_like("animatediff_adapter", factors),
         "v3_sd15_mm.ckpt": UNUSED_FILE,
     }
 
 
 def refiner() -> Files:
     state = {checkpoints.lvdm_name(key): value for key, value in read_state(BASE / "unet").items()}
-    return {"non_ema_0035000.pth": pickle_bytes(state), "configuration.json": b'{"framework": "pytorch"}'}
+    return {
+        "non_ema_0035000.pth": pickle_like("ms_vid2vid_xl", state),
+        "configuration.json": b'{"framework": "pytorch"}',
+    }
 
 
 def lvdm_state(unet: Path, **extra_models: Tensors) -> dict[str, Tensor]:
@@ -256,20 +276,19 @@ def lvdm_state(unet: Path, **extra_models: Tensors) -> dict[str, Tensor]:
 
 
 def videocrafter() -> Files:
-    return {"model.ckpt": pickle_bytes({"state_dict": lvdm_state(TOY_WEIGHTS / "freenoise/unet")})}
+    return {"model.ckpt": pickle_like("videocrafter2", lvdm_state(TOY_WEIGHTS / "freenoise/unet"))}
 
 
 def dynamicrafter() -> Files:
     projection = checkpoints.to_resampler_names(read_state(TOY_WEIGHTS / "dynamicrafter_xl/image_projection"))
     extra_models = {"image_proj_model": projection, "embedder": {"model.logit_scale": torch.zeros(())}}
-    return {
-        "model.ckpt": pickle_bytes({"state_dict": lvdm_state(TOY_WEIGHTS / "dynamicrafter_xl/unet", **extra_models)})
-    }
+    state = lvdm_state(TOY_WEIGHTS / "dynamicrafter_xl/unet", **extra_models)
+    return {"model.ckpt": pickle_like("dynamicrafter_1024", state)}
 
 
 def seine() -> Files:
     state = {key.removeprefix("unet."): value for key, value in read_state(TOY_WEIGHTS / "seine/unet").items()}
-    return {"seine.pt": pickle_bytes({"ema": state})}
+    return {"seine.pt": pickle_like("seine", state)}
 
 
 def streaming_parts() -> dict[str, torch.nn.Module]:
@@ -296,7 +315,7 @@ def streaming_t2v() -> Files:
     state = {f"{prefix}.{name}": value for prefix, part in parts.items() for name, value in part.items()}
     state |= checkpoints.to_streaming_t2v_names(model.state_dict())
     trainer = {"epoch": 3, "optimizer_states": [{"state": {0: {"exp_avg": torch.zeros(2)}}}], "lr_schedulers": []}
-    return {"streaming_t2v.ckpt": pickle_bytes({"state_dict": state, **trainer})}
+    return {"streaming_t2v.ckpt": pickle_like("streaming_t2v", state, **trainer)}
 
 
 # -- OpenSora and OpenSoraPlan -----------------------------------------------------------------------------------------
@@ -324,10 +343,11 @@ def opensora_vae() -> Files:
 def t5() -> Files:
     """Return the encoder as two pickled shards with an index, and a SentencePiece-only tokenizer."""
     state = read_state(TOY_WEIGHTS / "opensora/text_encoder")
+    state = {"shared.weight": state["shared.weight"], "encoder.embed_tokens.weight": state["shared.weight"]} | state
     names = [f"pytorch_model-0000{shard}-of-00002.bin" for shard in (1, 2)]
-    weight_map = {key: names[number % 2] for number, key in enumerate(state)}
+    weight_map = {key: names[2 * number // len(state)] for number, key in enumerate(state)}
     shards = {
-        name: pickle_bytes({key: state[key] for key, shard_name in weight_map.items() if shard_name == name})
+        name: pickle_like("t5_xxl", {key: state[key] for key, shard_name in weight_map.items() if shard_name == name})
         for name in names
     }
     index = json.dumps({"metadata": {"total_size": 1}, "weight_map": weight_map}).encode()
@@ -349,7 +369,7 @@ def mt5() -> Files:
     }
     return t5_tokenizer_files() | {
         "config.json": json.dumps(stored).encode(),
-        "pytorch_model.bin": pickle_bytes(model.state_dict()),
+        "pytorch_model.bin": pickle_like("mt5_xxl", model.state_dict()),
     }
 
 
@@ -379,7 +399,7 @@ def opensora_plan() -> Files:
             "29x480p": {"config.json": UNUSED_FILE, "diffusion_pytorch_model.safetensors": UNUSED_FILE},
             "vae": {
                 "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora_plan/vae")).encode(),
-                "checkpoint.ckpt": pickle_bytes({"ema_state_dict": averaged}),
+                "checkpoint.ckpt": pickle_like("opensora_plan_vae", averaged),
             },
         }
     )

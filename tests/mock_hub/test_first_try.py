@@ -20,7 +20,7 @@ from transformers import AutoTokenizer
 
 import metrics
 from bench.cli import cli
-from bench.config.catalog import find_plugins
+from bench.config.catalog import PAPER_MODELS, find_plugins
 from bench.config.pretrained_weights import DREAMSIM
 from bench.config.profile import load_profile
 from bench.store.records import Record
@@ -31,6 +31,7 @@ from generators.weights.download import fetch_weights
 from metrics.decoding import read_frames
 from metrics.registry import GROUPS, resolve_metrics
 from tests.conftest import REPOSITORY
+from tests.mock_hub.guide import read_commands
 from tests.mock_hub.pipelines import checker_files, load_layouts, pipeline_files
 from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_models
 from tests.mock_hub.table1 import REPOSITORIES, Files, patch_toy_sizes, table1_files
@@ -47,7 +48,8 @@ WEIGHT_USERS = sorted({name for entry in weights_table() for name in entry.metho
 UNRELEASED = "streaming_opensora"
 ABLATIONS = CATALOG.choose_methods("ablations")
 """The ablations exist only as toy networks, which need the toy base model."""
-METHODS = [name for name in WEIGHT_USERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
+METHODS = sorted({*WEIGHT_USERS} & CATALOG.methods.keys() - {UNRELEASED, *ABLATIONS, *PAPER_MODELS})
+"""The models of Table 1 run together, as in their guide."""
 COMMAND = "breaks"
 # These metrics accept only the real checkpoints. tests/e2e/score/test_degradation_variants.py downloads them.
 FITTED_METRICS = ("degradation", "stable_time", "subject_drift")
@@ -147,6 +149,29 @@ def test_method_generates_a_video_from_fetched_weights(
     frames = np.concatenate(list(read_frames(Store(results).path / "cells" / name / f"{record.key}.mkv")))
     assert frames.shape == (40, 64, 64, 3)
     assert frames[16:].std() > 0
+    assert len(hub.sent) == num_downloads, "only `fetch` may contact the Hub"
+
+
+def test_the_guide_leads_from_fetch_to_a_video_of_each_model_of_table_1(
+    hub: Hub, workdir: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Follow step 2, with small frames and few steps on the CPU, and without workers, which would lack the patches."""
+    fetch, run, report = (command[2:] for command in read_commands(2))
+    bench(*fetch)
+    num_downloads = len(hub.sent)
+    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+    readiness = bench("doctor", *PAPER_MODELS, "--profile", SMALL_PROFILE)
+    assert [name for name in PAPER_MODELS if f"{name}: can run here" not in readiness] == []
+    run[run.index("--profile") + 1] = SMALL_PROFILE
+    bench(*run, "--metrics", "scuts,clip", "--executor", "serial")
+    store = Store(report[1])
+    assert {record.method: record.status for record in store.records()} == dict.fromkeys(PAPER_MODELS, "ok")
+    for record in store.records():
+        frames = np.concatenate(list(read_frames(store.path / "cells" / record.method / f"{record.key}.mkv")))
+        assert frames.shape == (48, 64, 64, 3)
+        assert frames[16:].std() > 0
+    bench(*report)
+    assert Path(report[-1]).is_file()
     assert len(hub.sent) == num_downloads, "only `fetch` may contact the Hub"
 
 

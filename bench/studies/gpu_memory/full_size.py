@@ -1,6 +1,6 @@
 """Make the methods load networks of the pretrained size, whatever folder they are given.
 
-tests/unit/baselines/test_full_size.py checks these sizes against the published checkpoints.
+tests/unit/baselines/test_full_size.py and tests/mock_hub/test_released_files.py check these sizes.
 """
 
 from collections.abc import Callable, Iterator

@@ -7,7 +7,6 @@ after its first pass. The steps take about 90 CPU minutes: `pytest -m by_hand te
 import io
 import os
 import re
-import shlex
 import signal
 import subprocess
 import sys
@@ -20,6 +19,7 @@ from safetensors.torch import load
 from bench.config.catalog import PAPER_MODELS
 from bench.store.store import Store
 from tests.conftest import REPOSITORY
+from tests.mock_hub.guide import read_commands
 from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_models
 from tests.mock_hub.table1 import BASE, REPOSITORIES, patch_toy_sizes, pickle_bytes, safetensors_bytes, table1_files
 from tests.support.hub import Hub, serve
@@ -71,12 +71,6 @@ def environment(tmp_path_factory):
         repositories = build_repositories()
     with serve(Hub(repositories)) as hub:
         yield {**os.environ, **hub.environment(home), "PYTHONPATH": os.pathsep.join([str(home), str(REPOSITORY)])}
-
-
-def read_commands(step):
-    page = (REPOSITORY / "docs/guides/pretrained-models.md").read_text(encoding="utf-8")
-    block = re.search(rf"^## Step {step}:.*?```sh\n(.*?)```", page, re.DOTALL | re.MULTILINE)[1]
-    return [shlex.split(line)[1:] for line in block.replace("\\\n", "").splitlines()]
 
 
 def call(arguments, folder, environment):

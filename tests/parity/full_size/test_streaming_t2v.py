@@ -4,8 +4,6 @@ The checkpoint's models are loaded one at a time, because together they take 13 
 allocator keeps freed memory.
 """
 
-import json
-
 import pytest
 import torch
 from transformers import CLIPTextModel
@@ -13,8 +11,8 @@ from transformers import CLIPTextModel
 from generators.components.loading import load_image_encoder
 from generators.pipelines import load_network
 from generators.streaming_t2v import loading
-from tests.conftest import golden
 from tests.parity.full_size.recordings import Recording, paper_method
+from tests.support.sparse_checkpoints import read_inventory
 
 pytestmark = pytest.mark.by_hand
 
@@ -26,8 +24,8 @@ def recording():
 
 @pytest.fixture(scope="module")
 def method(recording, weights_dir):
-    keys = json.loads(golden("streamingt2v", "checkpoint_keys.json").read_text())["keys"]
-    state = recording.create_weights({entry["key"]: entry["shape"] for entry in keys})
+    keys = read_inventory("streaming_t2v")["tensors"]
+    state = recording.create_weights({entry["name"]: entry["shape"] for entry in keys})
     torch.save({"state_dict": state}, weights_dir / "streaming_t2v.ckpt")
     return paper_method("streaming_t2v", weights=str(weights_dir), weights_dir=str(weights_dir))
 

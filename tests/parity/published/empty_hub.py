@@ -190,16 +190,16 @@ class EmptyHub:
             write_file(folder / "config.json", {"saved_network": len(self.saved_networks)})
             self.saved_networks.append(network)
 
-        def load_t5(folder, dtype, **options):
+        def load_t5(folder, dtype):
             self.t5 = stand_ins.TextEncoder(SimpleNamespace(**vars(read_config(folder)), num_hidden_layers=T5_LAYERS))
-            self.t5.loaded_dtype = dtype
+            self.t5.loaded_dtype = getattr(torch, dtype)
             return self.t5
 
         for base in (diffusers.ModelMixin, transformers.PreTrainedModel):
             patch.setattr(base, "save_pretrained", save_network)
             patch.setattr(base, "from_pretrained", classmethod(self._load_network))
         patch.setattr(diffusers.DiffusionPipeline, "from_pretrained", classmethod(self._load_pipeline))
-        patch.setattr(transformers.AutoModelForTextEncoding, "from_pretrained", load_t5)
+        patch.setattr("baselines.networks.text_embeddings.load_encoder", load_t5)
         for tokenizer_class in (transformers.CLIPTokenizer, transformers.AutoTokenizer):
             patch.setattr(tokenizer_class, "from_pretrained", lambda *_, **__: self.tokenizer)
 

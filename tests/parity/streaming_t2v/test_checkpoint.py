@@ -1,6 +1,5 @@
 """Check that every tensor of the official checkpoint is converted with the right shape, or is known to be unused."""
 
-import json
 import re
 from collections import Counter
 from typing import Any
@@ -15,20 +14,18 @@ from generators.checkpoints import CheckpointError, check_state_dict
 from generators.streaming_t2v.checkpoint import UNUSED_KEYS, map_checkpoint, released_modules
 from generators.streaming_t2v.denoising import parameter_table, set_trainable
 from generators.streaming_t2v.network import StreamingNetwork
-from tests.conftest import golden
-
-FILE = golden("streamingt2v", "checkpoint_keys.json")
+from tests.support.sparse_checkpoints import read_inventory
 
 
 @pytest.fixture(scope="module")
 def official_keys() -> list[dict[str, Any]]:
-    keys: list[dict[str, Any]] = json.loads(FILE.read_text())["keys"]
+    keys: list[dict[str, Any]] = read_inventory("streaming_t2v")["tensors"]
     return keys
 
 
 @pytest.fixture(scope="module")
 def official_state(official_keys: list[dict[str, Any]]) -> dict[str, Tensor]:
-    return {entry["key"]: torch.empty(entry["shape"], device="meta") for entry in official_keys}
+    return {entry["name"]: torch.empty(entry["shape"], device="meta") for entry in official_keys}
 
 
 @pytest.fixture(scope="module")
@@ -64,8 +61,8 @@ def test_trainable_parameters_match_the_official_ones(
     rows = {row.part: row for row in parameter_table(network)}
     counts: Counter[str] = Counter()
     for entry in official_keys:
-        if entry["trained"]:
-            counts[entry["key"].split(".")[0]] += torch.Size(entry["shape"]).numel()
+        if entry.get("trained"):
+            counts[entry["name"].split(".")[0]] += torch.Size(entry["shape"]).numel()
     assert rows["APM: anchor MLP"].trained == counts["resampler"] == 22_299_904
     assert rows["CAM: frame encoder"].trained + rows["CAM: encoder half"].trained == counts["unet"]
     assert rows["CAM: mergers"].trained == 68_867_200

@@ -1,7 +1,6 @@
 """The pretrained configurations, built on the meta device, have as many parameters as the published checkpoints.
 
-The names and shapes of the tensors are compared in networks/test_checkpoints.py, test_opensora_networks.py and
-tests/parity/streaming_t2v/test_checkpoint.py.
+tests/mock_hub/test_released_files.py covers the files whose tensors are known by name and shape.
 """
 
 from collections.abc import Callable
@@ -15,11 +14,6 @@ from torch import nn
 from torchvision.models import get_weight
 from torchvision.models.optical_flow import raft_large
 
-from baselines.opensora.stdit3 import STDiT3, STDiT3Config
-from baselines.opensora.vae import OpenSoraVAE
-from baselines.opensora_plan.transformer import InpaintTransformer
-from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
-from baselines.seine.network import SeineUNet
 from generators.streaming_t2v.checkpoint import refiner_module
 from generators.streaming_t2v.denoising import parameter_table
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
@@ -45,13 +39,12 @@ def count_parameters(build: Callable[[], nn.Module]) -> int:
 
 def encoder_builder(kind: str, **sizes: object) -> Callable[[], nn.Module]:
     """Return a function that builds a transformers encoder of a kind such as "CLIPText"."""
-    suffix = {"CLIPText": "Model", "CLIPVision": "ModelWithProjection"}.get(kind, "EncoderModel")
+    suffix = {"CLIPText": "Model", "CLIPVision": "ModelWithProjection"}[kind]
     return lambda: getattr(transformers, kind + suffix)(getattr(transformers, kind + "Config")(**sizes))
 
 
 LARGE_TEXT = {"hidden_size": 1024, "intermediate_size": 4096, "num_attention_heads": 16}
 LARGE_IMAGE = {"hidden_size": 1280, "intermediate_size": 5120, "num_attention_heads": 16, "patch_size": 14}
-T5 = {"d_model": 4096, "d_ff": 10240, "num_layers": 24, "num_heads": 64, "feed_forward_proj": "gated-gelu"}
 
 
 @pytest.mark.slow
@@ -59,7 +52,6 @@ T5 = {"d_model": 4096, "d_ff": 10240, "num_layers": 24, "num_heads": 64, "feed_f
     ("build", "bytes_per_parameter", "megabytes"),
     [
         pytest.param(lambda: diffusers.UNet3DConditionModel(**HEADS), 2, 2820, id="ModelScope"),
-        pytest.param(refiner_module, 4, 5645.5, id="MS-Vid2Vid-XL"),
         pytest.param(
             encoder_builder("CLIPText", **LARGE_TEXT, num_hidden_layers=23), 2, 681, id="ModelScope text encoder"
         ),
@@ -79,13 +71,7 @@ T5 = {"d_model": 4096, "d_ff": 10240, "num_layers": 24, "num_heads": 64, "feed_f
             id="SVD image encoder",
         ),
         pytest.param(lambda: diffusers.AutoencoderKL(**IMAGE_VAE, **IMAGE_BLOCKS), 4, 335, id="SD autoencoder"),
-        pytest.param(SeineUNet, 4, 3636.9, id="SEINE"),
         pytest.param(lambda: diffusers.SparseControlNetModel(**SPARSE), 2, 994, id="SparseCtrl"),
-        pytest.param(lambda: STDiT3(STDiT3Config()), 4, 4840, id="OpenSora"),
-        pytest.param(lambda: OpenSoraVAE.from_json({}), 4, 1573.4, id="OpenSora autoencoder"),
-        pytest.param(encoder_builder("T5", **T5, vocab_size=32128), 4, 19050, id="T5-XXL"),
-        pytest.param(lambda: InpaintTransformer(), 2, 5570, id="OpenSoraPlan"),
-        pytest.param(lambda: CausalVAE(CausalVAEConfig()), 4, 957, id="OpenSoraPlan autoencoder"),
         pytest.param(lambda: open_clip.CLIP(**open_clip.get_model_config("ViT-B-32-quickgelu")), 4, 605, id="CLIP"),
         pytest.param(Musiq, 4, 108, id="MUSIQ"),
         pytest.param(AmtS, 4, 12, id="AMT-S"),

@@ -274,7 +274,7 @@ def test_missing_weights_are_reported(tmp_path: Path, text_folder: Path) -> None
     with pytest.raises(MissingWeightsError, match="93x480p_i2v must contain safetensors"):
         run(opensora_plan(tmp_path, text_folder), make_request(), first_chunk())
     (tmp_path / "93x480p_i2v").mkdir()
-    save_file({}, tmp_path / "93x480p_i2v" / "model.safetensors")
+    save_file({"weight": torch.zeros(1)}, tmp_path / "93x480p_i2v" / "model.safetensors")
     with pytest.raises(MissingWeightsError, match=r"93x480p_i2v.*config\.json"):
         run(opensora_plan(tmp_path, text_folder), make_request(), first_chunk())
 

@@ -1,6 +1,5 @@
 """The models of Open-Sora 1.2 and OpenSoraPlan 1.2: checkpoint keys, sizes, sampling, tiling and input checks."""
 
-import json
 import math
 import os
 import pickle
@@ -18,7 +17,7 @@ from baselines.networks.checkpoint_files import read_config, write_checkpoint
 from baselines.opensora.continuation import load_stdit3
 from baselines.opensora.rectified_flow import guided_velocity, sample, sampling_timesteps, transform_timesteps
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config
-from baselines.opensora.vae import OpenSoraVAE, TemporalVAE, TemporalVAEConfig, latent_frames
+from baselines.opensora.vae import OpenSoraVAE, TemporalVAEConfig, latent_frames
 from baselines.opensora_plan.continuation import denoise
 from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, inpainting_mask
 from baselines.opensora_plan.vae import (
@@ -29,43 +28,6 @@ from baselines.opensora_plan.vae import (
 )
 from generators.checkpoints import CheckpointError, read_tensors
 from generators.weights import MissingWeightsError
-from tests.conftest import shared_data
-
-
-def tensor_shapes(network: torch.nn.Module) -> dict[str, list[int]]:
-    return {name: list(value.shape) for name, value in network.state_dict().items()}
-
-
-def million_parameters(network: torch.nn.Module) -> float:
-    """Return the number of parameters in millions."""
-    return sum(p.numel() for p in network.parameters()) / 1e6
-
-
-def test_official_checkpoint_keys_and_shapes_match() -> None:
-    with torch.device("meta"):
-        stdit3 = STDiT3(STDiT3Config(depth=2, hidden_size=96, num_heads=4, caption_channels=24, model_max_length=10))
-        temporal = TemporalVAE(TemporalVAEConfig())
-        inpaint = InpaintTransformer(num_layers=1)
-    assert tensor_shapes(stdit3) == json.loads(
-        (shared_data("reference", "keys") / "keys_opensora12_stdit3_tiny.json").read_text()
-    )
-    assert tensor_shapes(temporal) == json.loads(
-        (shared_data("reference", "keys") / "keys_opensora12_vae_temporal.json").read_text()
-    )
-    assert tensor_shapes(inpaint) == json.loads(
-        (shared_data("reference", "keys") / "keys_osp12_inpaint_1layer.json").read_text()
-    )
-
-
-@pytest.mark.slow
-def test_pretrained_parameter_counts() -> None:
-    with torch.device("meta"):
-        stdit3, inpaint = STDiT3(STDiT3Config()), InpaintTransformer()
-        vae = OpenSoraVAE.from_json({})
-    assert million_parameters(stdit3) == pytest.approx(1207.6, abs=0.05)
-    assert million_parameters(inpaint) == pytest.approx(2782.6, abs=0.05)
-    assert million_parameters(vae.temporal_vae) == pytest.approx(309.7, abs=0.05)
-    assert million_parameters(vae.spatial_vae) == pytest.approx(83.7, abs=0.05)
 
 
 @pytest.mark.slow

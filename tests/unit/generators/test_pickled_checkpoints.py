@@ -10,6 +10,7 @@ import zipfile
 import numpy as np
 import pytest
 import torch
+from torch.utils.serialization import config
 
 from generators.checkpoints import CheckpointError, read_tensors
 
@@ -42,6 +43,8 @@ def state_dict():
         "matrix": matrix,
         "view": matrix[1:, ::2].T,
         "half": torch.nn.Parameter(matrix.bfloat16()),
+        "repeated": matrix[2].expand(2, 4),
+        "unsigned": torch.tensor([1, 60_000], dtype=torch.uint16),
         "steps": torch.tensor(7),
         "empty": torch.empty(0, 3),
         "annotated": with_attribute(torch.ones(2, dtype=torch.bool)),
@@ -66,9 +69,11 @@ def assert_state_is_read(file):
     ],
     ids=lambda extra: type(extra).__name__,
 )
-def test_tensors_are_read_next_to_other_objects(tmp_path, monkeypatch, extra):
+@pytest.mark.parametrize("is_zip", [True, False])
+def test_tensors_are_read_next_to_other_objects(tmp_path, monkeypatch, extra, is_zip):
     monkeypatch.chdir(tmp_path)
-    torch.save({"hyper_parameters": extra, "state_dict": state_dict()}, "model.ckpt")
+    content = {"hyper_parameters": extra, "state_dict": state_dict()}
+    torch.save(content, "model.ckpt", _use_new_zipfile_serialization=is_zip)
     assert_state_is_read(tmp_path / "model.ckpt")
     assert not (tmp_path / "mischief").exists()
 
@@ -94,3 +99,17 @@ def test_a_missing_or_truncated_storage_is_an_error(tmp_path, content):
                 broken.writestr(name, data)
     with pytest.raises(CheckpointError, match=r"model\.ckpt"):
         read_tensors(tmp_path / "model.ckpt")
+
+
+def test_a_truncated_file_of_the_old_format_is_called_corrupt(tmp_path):
+    file = tmp_path / "model.pth"
+    torch.save({"state_dict": state_dict(), "last": torch.ones(9)}, file, _use_new_zipfile_serialization=False)
+    file.write_bytes(file.read_bytes()[:-4])
+    with pytest.raises(CheckpointError, match="corrupt"):
+        read_tensors(file, "state_dict")
+
+
+def test_an_archive_without_checksums_is_read(tmp_path):
+    with config.patch({"save.compute_crc32": False}):
+        torch.save(state_dict(), tmp_path / "model.ckpt")
+    assert_state_is_read(tmp_path / "model.ckpt")

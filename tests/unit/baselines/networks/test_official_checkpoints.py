@@ -1,63 +1,18 @@
-"""The models of SEINE, VideoCrafter2, DynamiCrafter and I2VGen-XL: checkpoint keys, sizes and attention behavior."""
+"""The models of SEINE, VideoCrafter2 and DynamiCrafter: checkpoint keys and attention behavior."""
 
-import json
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 import torch
 from accelerate import cpu_offload
-from diffusers import I2VGenXLUNet
-from torch import Tensor, nn
 
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
-from baselines.dynamicrafter_xl.resampler import Resampler, convert_resampler_keys
+from baselines.dynamicrafter_xl.resampler import convert_resampler_keys
 from baselines.freenoise.noise_and_windows import enable_windowed_attention, reschedule_noise, shuffled_indices
-from baselines.networks.videocrafter import VideoCrafterUNet, convert_videocrafter_keys
-from baselines.seine.network import SeineUNet, convert_seine_keys
-from tests.conftest import shared_data
+from baselines.networks.videocrafter import VideoCrafterUNet
+from baselines.seine.network import SeineUNet
 
 TINY = {"block_out_channels": (32, 64), "attention_levels": (True, False), "layers_per_block": 1}
-
-
-def build_on_meta(build: Callable[[], nn.Module]) -> nn.Module:
-    with torch.device("meta"):
-        return build()
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("build", "millions"),
-    [
-        (SeineUNet, 909.1),
-        (VideoCrafterUNet, 1413.3),
-        (DynamiCrafterUNet, 1438.9),
-        (Resampler, 48.8),
-        (lambda: I2VGenXLUNet(cross_attention_dim=1024), 1420.5),
-    ],
-)
-def test_pretrained_parameter_counts(build: Callable[[], nn.Module], millions: float) -> None:
-    count = sum(parameter.numel() for parameter in build_on_meta(build).parameters())
-    assert round(count / 1e6, 1) == millions
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("build", "convert", "keys_file"),
-    [
-        (SeineUNet, convert_seine_keys, "keys_seine_unet"),
-        (VideoCrafterUNet, convert_videocrafter_keys, "keys_videocrafter2_unet"),
-        (DynamiCrafterUNet, convert_videocrafter_keys, "keys_dynamicrafter_unet"),
-        (Resampler, convert_resampler_keys, "keys_dynamicrafter_resampler"),
-    ],
-)
-def test_official_checkpoint_keys_and_shapes_match(
-    build: Callable[[], nn.Module], convert: Callable[[dict[str, Tensor]], dict[str, Tensor]], keys_file: str
-) -> None:
-    shapes = json.loads((shared_data("reference", "keys") / f"{keys_file}.json").read_text())
-    official = {key: torch.empty(shape, device="meta") for key, shape in shapes.items()}
-    converted = {key: tensor.shape for key, tensor in convert(official).items()}
-    assert converted == {key: tensor.shape for key, tensor in build_on_meta(build).state_dict().items()}
 
 
 def test_resampler_conversion_reports_unknown_keys() -> None:

@@ -26,6 +26,7 @@ from bench.store.records import Record
 from bench.store.store import Store
 from generators.api import InitialChunk
 from generators.first_chunk import FirstChunk
+from generators.loading_memory import RAM_ADVICE
 
 PLUGIN = """
 import weakref
@@ -33,6 +34,7 @@ from dataclasses import dataclass
 import numpy as np
 import torch
 from generators.api import method
+from generators.loading_memory import loading_from
 
 TRIES = []
 HELD = []
@@ -50,6 +52,9 @@ class Hungry:
             tensor.hook = tensor  # Offloading puts every network into a reference cycle.
             if self.error == "torch":
                 raise torch.OutOfMemoryError("CUDA out of memory. Tried to allocate 9 GiB. GPU 0 has a long story.")
+            if self.error == "weights":
+                with loading_from("weights"):
+                    torch.empty(2**60, dtype=torch.uint8)
             raise {"python": MemoryError, "other": RuntimeError}[self.error]("no room")
         yield np.full((request.num_frames, request.height, request.width, 3), request.seed, np.uint8)
 
@@ -142,6 +147,16 @@ def test_offload_does_not_change_the_cache_key(file: str, tmp_path: Path) -> Non
         keys.append([cell.key for cell in spec.cells])
     assert keys[0] == keys[1]
     assert cache_key_settings({"offload": "model", "steps": 4}) == {"steps": 4}
+
+
+def test_offloading_is_not_tried_if_the_weights_do_not_fit_into_ram(file: str, tmp_path: Path) -> None:
+    run, spec = worker(file, tmp_path, "hungry", "methods.hungry.error=weights")
+    made = records(run, spec)
+    assert tries(run) == ["none"] * 3
+    assert made[0].failure is not None
+    assert made[0].failure.cause == "out of memory"
+    assert RAM_ADVICE in made[0].reason
+    assert "cannot retry" not in made[0].reason
 
 
 def test_video_is_retried_until_the_memory_options_are_exhausted(file: str, tmp_path: Path) -> None:

@@ -37,19 +37,6 @@ def test_state_dict_may_be_at_the_top_level(tmp_path: Path) -> None:
     assert torch.equal(read_pickle(tmp_path / "a.pth")["a"], torch.arange(3))
 
 
-def test_the_legacy_format_is_read_or_named_and_only_a_truncated_file_is_called_corrupt(tmp_path: Path) -> None:
-    file = tmp_path / "a.pth"
-    torch.save({"a": torch.arange(3)}, file, _use_new_zipfile_serialization=False)
-    if torch.__version__ < "2.16.0.dev0":
-        assert torch.equal(read_pickle(file)["a"], torch.arange(3))
-    else:
-        with pytest.raises(CheckpointError, match=r"a\.pth has the format of PyTorch before 1\.6"):
-            read_pickle(file)
-    file.write_bytes(file.read_bytes()[:-4])
-    with pytest.raises(CheckpointError, match="corrupt"):
-        read_pickle(file)
-
-
 def test_trainer_state_is_ignored(tmp_path: Path) -> None:
     settings = Namespace(folder=Path("runs"), steps=[1, 2])
     trainer_state = {
@@ -86,19 +73,13 @@ class CreatesFolderWhenUnpickled:
         return os.mkdir, ("mischief",)
 
 
-def test_a_pickle_cannot_run_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("is_zip", [True, False])
+def test_a_pickle_cannot_run_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_zip: bool) -> None:
     monkeypatch.chdir(tmp_path)
-    file = write_checkpoint(tmp_path / "bad.ckpt", {"a": torch.zeros(1), "b": CreatesFolderWhenUnpickled()})
+    file = tmp_path / "bad.ckpt"
+    torch.save({"a": torch.zeros(1), "b": CreatesFolderWhenUnpickled()}, file, _use_new_zipfile_serialization=is_zip)
     with pytest.raises(CheckpointError, match=r"contains objects other than tensors \(posix\.mkdir\).*safetensors"):
         read_pickle(file)
-    assert not (tmp_path / "mischief").exists()
-
-
-def test_a_legacy_pickle_cannot_run_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    torch.save({"a": CreatesFolderWhenUnpickled()}, "bad.ckpt", _use_new_zipfile_serialization=False)
-    with pytest.raises(CheckpointError, match=r"format of PyTorch before 1\.6.*only without pickled code"):
-        read_pickle(tmp_path / "bad.ckpt")
     assert not (tmp_path / "mischief").exists()
 
 
