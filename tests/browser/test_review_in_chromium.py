@@ -20,6 +20,7 @@ from tests.browser.conftest import (
 )
 from tests.support import browser as actions
 from tests.support.browser import (
+    BACKSPACE,
     END,
     ENTER,
     ESCAPE,
@@ -371,13 +372,26 @@ def test_a_stalled_video_takes_no_answer_until_a_retry_shows_it(browser, archive
         assert texts(page, ".retry") == []
 
 
-def test_the_comment_keeps_the_focus_until_its_answer_is_saved(review, tmp_path):
+def test_a_begun_comment_keeps_the_focus_while_the_reviewer_seeks(review, tmp_path):
     press(review, "n", ENTER, "c", "blue", ENTER, " hue")
-    for target in ("#review-save", "#review video", "#review-scrub", "#review-frames a", "[data-kind=loop]"):
+    for target in ("#review-save", "#review-scrub", "#review-frames a"):
         act(review).click(find(review, target)).perform()
         press(review, " due")
+    click(review, "[data-kind=loop]")
     press(review, ENTER, "n", ENTER)
-    assert export(review, tmp_path) == [("none", None, ""), ("loop", 0, "blue hue" + " due" * 5), ("none", None, "")]
+    assert export(review, tmp_path) == [("none", None, ""), ("loop", 0, "blue hue" + " due" * 3), ("none", None, "")]
+
+
+def test_other_by_mistake_does_not_swallow_the_next_key(review, tmp_path):
+    press(review, "o", "n", ENTER, HOME, RIGHT, "o", "f", ENTER)
+    for target in ("[data-kind=loop]", "#review video"):
+        press(review, "o", "fog")
+        click(review, target)
+        press(review, "n", ENTER)
+    press(review, "o", "n")
+    click(review, "[data-kind=none]", "#review-save")
+    none, commented = ("none", None, ""), ("none", None, "fog")
+    assert export(review, tmp_path) == [none, ("freeze", 1, ""), commented, commented, none]
 
 
 def test_undo_of_a_wrong_kind_keeps_the_new_comment(review):
@@ -401,3 +415,60 @@ def test_the_full_screen_enlarges_the_video_and_ends_with_the_review(review):
     press(review, *["n", ENTER] * 6)
     wait_for_script(review, "return !document.fullscreenElement")
     assert is_in_window(review, find(review, "#review-export"))
+
+
+CLIPPED_LABELS = """
+const comment = document.getElementById("review-comment");
+const style = getComputedStyle(comment);
+const canvas = document.createElement("canvas").getContext("2d");
+canvas.font = `${style.fontSize} ${style.fontFamily}`;
+const room = comment.clientWidth - parseFloat(style.paddingLeft) - parseFloat(style.paddingRight);
+const buttons = [...document.querySelectorAll("#review button")].filter((own) => own.scrollWidth > own.clientWidth);
+const placeholders = [comment.placeholder].filter((text) => canvas.measureText(text).width > room);
+return [...buttons.map((own) => own.textContent), ...placeholders];
+"""
+
+
+def test_a_phone_shows_whole_labels(browser, archives):
+    page = open_study(browser, archives["review"], width=390, height=664)
+    press(page, "Alexandra Smith", ENTER)
+    assert page.execute_script(CLIPPED_LABELS) == []
+    press(page, "o")
+    assert page.execute_script(CLIPPED_LABELS) == []
+    assert find(page, "#review-comment").get_attribute("placeholder") == "Describe the failure"
+
+
+@pytest.mark.parametrize(("width", "height"), [(1440, 900), (390, 664), (844, 390)])
+def test_an_answer_is_revised_and_undone_in_sight_in_full_screen(browser, archives, locate, tmp_path, width, height):
+    page = open_study(browser, locate(archives["review"]), width=width, height=height)
+
+    def tap(*selectors):
+        """Click without scrolling, after checking that everything is in sight."""
+        for selector in selectors:
+            wait_for_script(page, HAS_LOADED)
+            parts = "#review video, #review-answer :is(button, input), #review-undo, #review-progress, #review-prompt"
+            assert [
+                part.text for part in page.find_elements("css selector", parts) if not is_in_window(page, part)
+            ] == []
+            assert page.execute_script(CLIPPED_LABELS) == []
+            act(page).click(find(page, selector)).perform()
+
+    press(page, "Cy", ENTER)
+    click(page, "#review-full-screen")
+    press(page, HOME)
+    tap("[data-kind=other]")
+    press(page, "fog")
+    tap("#review-save")
+    press(page, PAGE_UP)
+    tap("[data-kind=none]")
+    assert read_form(page) == (["No failure"], "fog")
+    assert find(page, "#review-save").text.endswith("no failure, with the comment")
+    tap("#review-comment")
+    press(page, END, BACKSPACE * 3)
+    tap("#review-save")
+    assert export(page, tmp_path) == [("none", None, "")]
+    tap("#review-undo")
+    assert export(page, tmp_path) == [("other", 0, "fog")]
+    tap("#review-undo", "[data-kind=none]")
+    assert read_form(page) == (["No failure"], "fog")
+    assert export(page, tmp_path) == [("withdrawn", None, "")]

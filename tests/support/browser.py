@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 ENTER, ESCAPE, SHIFT, SPACE = "\ue007", "\ue00c", "\ue008", " "
 PAGE_UP, PAGE_DOWN, END, HOME, LEFT, RIGHT = "\ue00e", "\ue00f", "\ue010", "\ue011", "\ue012", "\ue014"
-UP, DOWN = "\ue013", "\ue015"
+UP, DOWN, BACKSPACE = "\ue013", "\ue015", "\ue003"
 
 LINKS = """
 const links = [...document.querySelectorAll("a[href]")].map((a) => a.getAttribute("href"));

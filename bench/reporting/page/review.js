@@ -32,7 +32,15 @@ if (document.getElementById("review-data")) {
   }
 
   // A form has a mark and a comment. It is a draft while it differs from the saved answer.
-  const readForm = () => ({ ...mark, comment: $("comment").value.trim() });
+  function readForm() {
+    const key = findMistypedKey();
+    if (!key) return { ...mark, comment: $("comment").value.trim() };
+    const kind = findAll("[data-kind]").find(({ dataset }) => dataset.shortcut === key)?.dataset.kind ?? mark.kind;
+    return { ...createMark(kind, mark.frame), comment: "" };
+  }
+  // "Other" sends the keys to the comment. A single letter there is no description, but was meant as a shortcut.
+  const findMistypedKey = () => mark.kind === "other" && /^([a-z])\1*$/.exec($("comment").value.trim().toLowerCase())?.[1];
+  const createMark = (kind, frame) => ({ kind, frame: kind === "none" ? null : kind === "broken" ? 0 : frame });
   const findDraft = (video) => answers.listDrafts().find((draft) => draft.video === video.id);
   const createCommentForm = (comment = "") => ({ ...NO_MARK, comment });
   // A failure that was marked in a longer preview may lie beyond the end of this one.
@@ -58,7 +66,10 @@ if (document.getElementById("review-data")) {
     for (const button of findAll("[data-kind]")) button.setAttribute("aria-pressed", button.dataset.kind === mark.kind);
     $("mark").hidden = mark.frame === null;
     $("mark").style.setProperty("--position", mark.frame / Math.max(1, video.frames - 1));
-    $("save").lastElementChild.textContent = mark.kind ? `Save: ${describeMark(video, mark)}` : "Mark the first failure";
+    const form = readForm();
+    const saved = form.kind && describeMark(video, form) + (form.comment ? ", with the comment" : "");
+    $("save").lastElementChild.textContent = saved ? `Save: ${saved}` : "Mark the first failure";
+    $("comment").placeholder = mark.kind === "other" ? "Describe the failure" : "Comment (optional)";
     $("save").disabled = !mark.kind;
     showProgress();
   }
@@ -119,8 +130,9 @@ if (document.getElementById("review-data")) {
   }
   function setMark(kind) {
     if (!requirePicture()) return;
-    clock.pause(kind === "broken" ? 0 : clock.frame);
-    mark = { kind, frame: kind === "none" ? null : clock.frame };
+    if (findMistypedKey()) $("comment").value = "";
+    mark = createMark(kind, clock.frame);
+    clock.pause(mark.frame ?? clock.frame);
     onFormChange();
     if (kind === "other") $("comment").focus(); // Its button asks for a description.
   }
@@ -202,11 +214,12 @@ if (document.getElementById("review-data")) {
   $("comment").addEventListener("input", onFormChange);
   guardButtons(player.container, $("stage"));
 
-  // While the video stays, a click on a control leaves the focus in the comment. Further letters would run as shortcuts.
+  // While the video stays, a click on a control leaves the focus in a begun comment. Further letters would run as
+  // shortcuts. A click on a kind or on the video ends the comment.
   let commentedPosition = null;
   function noteFocus({ target }) {
-    const isControl = target.closest("#review-player, #review-answer, button");
-    commentedPosition = isControl && document.activeElement === $("comment") ? position : null;
+    const isControl = target.closest("#review-player, #review-answer, button") && !target.closest("#review-screen, [data-kind]");
+    commentedPosition = isControl && document.activeElement === $("comment") && readForm().comment ? position : null;
   }
   const restoreFocus = () => commentedPosition === position && $("comment").focus({ preventScroll: true });
   for (const type of ["pointerdown", "keydown"]) player.container.addEventListener(type, noteFocus, { capture: true });
