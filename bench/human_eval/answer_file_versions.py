@@ -3,7 +3,8 @@
 A table replaces the one from the same path if rows were only added, deleted, renumbered or corrected. An export of the
 page replaces one that shares an answer, unless it is the older of the two. Any other stored file stays, and
 `bench.human_eval.answer_files` decides which of its answers count. A replaced file moves to a subfolder whose
-answers do not count, because a table without names may have been another person's.
+answers do not count, because a table without names may have been another person's. The statuses of its
+submissions stay, unless the new version states them too.
 """
 
 import hashlib
@@ -24,6 +25,7 @@ from bench.human_eval.answer_files import (
     TAKEN_BACK,
     Export,
 )
+from bench.human_eval.submissions import list_lost_statuses
 from bench.inputs.tables.columns import normalize_column_name
 from bench.store.answer_backups import back_up_answers
 from bench.store.json_files import write_json
@@ -83,6 +85,8 @@ def store_version(new: Export, file: Path, origin: str, stored: dict[Path, Expor
             _write(Export(earlier.path, {**earlier.content, ORIGINS: " ".join(other_origins)}), stored)
         else:
             _set_aside(stored.pop(earlier.path), file)
+            if statuses := [{**row.fields, "answer": ""} for row in list_lost_statuses(earlier, new)]:
+                _write(Export(earlier.path, {**earlier.content, ORIGINS: "", "answers": statuses}), stored)
 
 
 def _write(export: Export, stored: dict[Path, Export]) -> None:
@@ -93,7 +97,7 @@ def _write(export: Export, stored: dict[Path, Export]) -> None:
 def is_version(new: Export, earlier: Export) -> bool:
     """Return whether rows were only added, deleted, renumbered or corrected. An empty export replaces nothing."""
     if new.is_from_page or earlier.is_from_page:  # Several judges' files may have the same name.
-        return bool(new.ids & earlier.ids) and not _predates(new, earlier)
+        return bool(new.ids & earlier.ids) and not predates(new, earlier)
     if not new.answers:
         return False
     shorter, longer = sorted((new, earlier), key=lambda export: (len(export.answers), len(export.ids)))
@@ -105,13 +109,18 @@ def is_version(new: Export, earlier: Export) -> bool:
     return (keeps_ids and is_contained) or _has_equal_rows(new, earlier, CHOICE_COLUMNS | {PERSON})
 
 
-def _predates(export: Export, other: Export) -> bool:
+def predates(export: Export, other: Export) -> bool:
     """Return whether the page wrote an export before another one. A judge's answers and retractions only accumulate."""
     if not (export.is_from_page and other.is_from_page and TAKEN_BACK in other.content):
         return False
     if TAKEN_BACK not in export.content:  # It is from the page of an earlier release.
         return True
     return _list_events(export) < _list_events(other)
+
+
+def share_browser(first: Export, second: Export) -> bool:
+    """Return whether two exports of the page know of the same answer, so that one browser has written both."""
+    return not _list_events(first).isdisjoint(_list_events(second))
 
 
 def _list_events(export: Export) -> set[tuple[str, str]]:

@@ -1,7 +1,7 @@
 """Decide which rows of the imported files are the same answer, so that each answer counts once.
 
-An answer is identified by its person, its two videos, its `id`, and its round and question. Its latest import counts.
-Other columns are ignored, and so is a column that one of two tables lacks.
+An answer is identified by its person, its two videos, its `id`, and its submission, round and question. Other columns
+are ignored, and so is a column that one of two tables lacks.
 
 | Both tables have | They share answers |
 |---|---|
@@ -9,25 +9,22 @@ Other columns are ignored, and so is a column that one of two tables lacks.
 | Names and ids | Wherever the person, the videos and the id are equal |
 | Only names | If one table repeats every choice of the other. Otherwise they are two rounds. |
 | Only ids | If they agree on every shared id. Otherwise they are from two people. |
-| Neither | Never |
+| Ids or times of submissions | Also in these submissions, if they agree on each of them |
+| None of these | Never |
 
 Within one table, every row without an id counts, and a person's repeated id counts once. If a person has different
 answers under one id, the ids number something else, and every distinct row counts.
 
-A judge may answer a pair on the page again, in another browser. Only the newer answer counts; see `find_superseded`.
-
-`undated_tables` has one more rule, for stored tables without an import time.
-
 Example:
     >>> alice = Export(Path("alice.json"), {"answers": [{"id": 1, "answer": "a"}, {"id": 2, "answer": "a"}]})
     >>> bob = Export(Path("bob.json"), {"answers": [{"id": 1, "answer": "a"}, {"id": 2, "answer": "b"}]})
-    >>> len(list_counted_answers([alice, alice])), len(list_counted_answers([alice, bob]))
-    (2, 4)
+    >>> len(alice.find_repeats(alice)), len(alice.find_repeats(bob))
+    (2, 0)
 """
 
 import re
 import unicodedata
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Set
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import cached_property
@@ -35,7 +32,7 @@ from pathlib import Path
 from typing import Any
 
 from bench._system.grouping import group_by
-from bench.human_eval.undated_tables import are_unordered_versions
+from bench.human_eval.platform_columns import Status, find_person, find_status, find_submission, find_submission_time
 from bench.inputs.tables.columns import TableSchema, normalize_column_name
 from bench.inputs.tables.reader import MISSING_VALUES
 
@@ -46,15 +43,11 @@ CHOICES = ("a", "b", "tie")
 PERSON = "person"
 """The cell with the name of the person who answered, whatever its column is called."""
 
-PERSON_ROLES = ("rater", "annotator", "participant", "worker", "evaluator", "judge", "reviewer", "person", "user")
+SUBMISSION = "id of the submission"
+"""The cell with the id under which a platform lists the row's submission, whatever its column is called."""
 
-PERSON_COLUMNS = (
-    *(role + suffix for role in PERSON_ROLES for suffix in ("id", "", "name")),
-    "email",
-    "name",
-    *(f"{role}email" for role in PERSON_ROLES),  # Last, so that stored rows with a name or an ID keep their person.
-)
-"""The normalized names of the columns that name a person. The first one that a row has is used."""
+SUBMISSION_TIME = "time of the submission"
+"""The cell with the time at which a form was submitted, whatever its column is called."""
 
 CHOICE_COLUMNS = frozenset({"a", "b", "answer"})
 
@@ -72,6 +65,9 @@ SEPARATES_ROUNDS = "separates_rounds"
 
 HAS_ALIASES = "has_aliases"
 """The stored field of a bundle's file. See `bench.human_eval.shared_answers`."""
+
+BUNDLE = "bundle"
+"""The stored field that identifies the bundle of such a file. Its aliases mean other people in other bundles."""
 
 IMPORT_TIME = "imported_at"
 """The stored field that orders the imports, in microseconds since 1970. It may be absent."""
@@ -118,7 +114,12 @@ class Answer:
     @property
     def person_name(self) -> str:
         """The person's name as the file spells it, or ""."""
-        return _find_name(self.cells)
+        return find_person(self.cells)
+
+    @cached_property
+    def status(self) -> Status:
+        """What this row says about the platform's decision on its submission."""
+        return find_status(self.cells)
 
     @property
     def time(self) -> float | None:
@@ -151,6 +152,8 @@ class Export:
         rows = []
         for number, fields in enumerate(self.content["answers"], start=1):
             cells = _normalize_cells({**shared, **fields}, verbatim)
+            if PERSON in cells and HAS_ALIASES in self.content:
+                cells[PERSON] += f" of {self.content.get(BUNDLE)}"
             rows.append(Answer(self.path, number, cells.get("id", ""), cells, fields))
         return rows
 
@@ -176,9 +179,14 @@ class Export:
 
     @cached_property
     def round_columns(self) -> frozenset[str]:
-        """The columns that state the round or the question."""
+        """The columns that state the submission, the round or the question."""
         names = self.columns if self.content.get(SEPARATES_ROUNDS) else ()
-        return frozenset(filter(_states_round_or_question, names))
+        return frozenset(name for name in names if name == SUBMISSION or states_round_or_question(name))
+
+    @cached_property
+    def has_statuses(self) -> bool:
+        """Whether a row voids or approves a submission."""
+        return any(row.status for row in self.rows)
 
     @cached_property
     def ids(self) -> set[str]:
@@ -250,17 +258,22 @@ class Export:
             return self.match_rows(other, IDENTITY_COLUMNS)
         if PERSON in common:
             repeats = self.match_rows(other, IDENTITY_COLUMNS | {"answer"})
-            return repeats if len(repeats) in (len(self.answers), len(other.answers)) else {}
-        if self.ids & other.ids and not self.disagrees_with(other):
+            if len(repeats) in (len(self.answers), len(other.answers)):
+                return repeats
+        elif self.ids & other.ids and not self.disagrees_with(other):
             return self.match_rows(other, IDENTITY_COLUMNS | {"answer"})
+        for column in (SUBMISSION, SUBMISSION_TIME):
+            if column in common and not self.disagrees_with(other, column):
+                repeats = self.match_rows(other, IDENTITY_COLUMNS | {"answer", column})
+                return {answer: row for answer, row in repeats.items() if column in answer.cells}
         return {}
 
-    def disagrees_with(self, other: Export) -> bool:
+    def disagrees_with(self, other: Export, id_column: str = "id") -> bool:
         """Return whether, under some id, each file has a row that the other lacks. A task may gain further answers."""
-        columns = self.share_columns(other, IDENTITY_COLUMNS | {"answer"})
-        task = self.share_columns(other, {PERSON, "id"})
+        columns = self.share_columns(other, IDENTITY_COLUMNS | {"answer", id_column})
+        task = self.share_columns(other, {PERSON, id_column})
         own, others = self.index_by(columns), other.index_by(columns)
-        own_tasks = {own[key].select(task) for key in own.keys() - others.keys() if own[key].id}
+        own_tasks = {own[key].select(task) for key in own.keys() - others.keys() if id_column in own[key].cells}
         return any(answer.select(task) in own_tasks and key not in own for key, answer in others.items())
 
     def has_changed_repeats(self, other: Export) -> bool:
@@ -271,73 +284,8 @@ class Export:
         return any(own.select(columns) != row.select(columns) for own, row in self.find_repeats(other).items())
 
 
-def sort_by_priority(exports: Iterable[Export]) -> list[Export]:
-    """Put the latest import first.
-
-    A table precedes the page's export, which it may correct. A table with names precedes one without, which could
-    otherwise stand in for several people. For the same reason, the longer of two undated tables comes first.
-    """
-    return sorted(
-        exports,
-        key=lambda export: (
-            export.is_from_page,
-            PERSON not in export.columns,
-            -export.import_time,
-            -len(export.answers),
-        ),
-    )
-
-
-def list_counted_answers(exports: Sequence[Export]) -> list[Answer]:
-    """Return each answer once, without the retracted and the superseded ones."""
-    superseded = find_superseded(exports)
-    return [answer for answer in list_distinct_answers(exports) if answer.id not in superseded]
-
-
-def find_superseded(exports: Sequence[Export]) -> dict[str, Answer]:
-    """Return the ids of the page's answers that their judge has given again, each with the newest answer.
-
-    An answer without a time is older than one with a time. Between two of them, the later import is newer. Answers
-    that one file has together all count, because two models may have identical videos. A bundle has only answers that
-    count, and its aliases do not identify people.
-    """
-    from_page = {export.path: export for export in exports if export.is_from_page and HAS_ALIASES not in export.content}
-    named = [answer for answer in list_distinct_answers([*from_page.values()]) if PERSON in answer.cells]
-    superseded = {}
-    for answers in group_by(named, _identify_task).values():
-        newest = max(answers, key=lambda row: (row.time or 0, from_page[row.path].import_time, row.id))
-        for answer in answers:
-            if not any({answer.id, newest.id} <= export.ids for export in from_page.values()):
-                superseded[answer.id] = newest
-    return superseded
-
-
-def _identify_task(answer: Answer) -> tuple[str, frozenset[str], frozenset[str]]:
-    """Return an answer's person, its videos in any order, and its round and question."""
-    cells = answer.cells
-    videos = frozenset(cells.get(f"{side}_video", cells.get(side, "")) for side in "ab")
-    labels = frozenset(text.strip().casefold() for name, text in cells.items() if _states_round_or_question(name))
-    return cells[PERSON], videos, labels
-
-
-def list_distinct_answers(exports: Sequence[Export]) -> list[Answer]:
-    """Return each answer once, without the retracted ones."""
-    taken_back = list_taken_back(exports)
-    ordered = sort_by_priority(exports)
-    counted = []
-    for position, export in enumerate(ordered):
-        preferred = [other for other in ordered[:position] if not are_unordered_versions(other, export)]
-        repeats = {answer for other in preferred for answer in export.find_repeats(other)}
-        counted += [answer for answer in export.answers if answer not in repeats]
-    return [answer for answer in counted if answer.id not in taken_back]
-
-
-def list_taken_back(exports: Iterable[Export]) -> set[str]:
-    """Return the ids of the answers that a judge has undone on the page."""
-    return {answer_id for export in exports for answer_id in export.split_field(TAKEN_BACK)}
-
-
-def _states_round_or_question(column: str) -> bool:
+def states_round_or_question(column: str) -> bool:
+    """Return whether a column is named like a round or a question."""
     name = normalize_column_name(column)
     return bool(ROUND_COLUMN.fullmatch(name) or QUESTION_COLUMN.fullmatch(name))
 
@@ -357,11 +305,9 @@ def _normalize_cells(fields: Mapping[str, Any], verbatim: Set[str]) -> dict[str,
         is_missing = not text or (text in MISSING_VALUES and name not in verbatim)
         if not is_missing and not is_other_spelling:
             cells[name] = text.lower() if name == "answer" else text
-    if person := _find_name(cells):
-        cells[PERSON] = unicodedata.normalize("NFKC", person).strip().casefold()
-    return cells
-
-
-def _find_name(cells: Mapping[str, str]) -> str:
-    by_name = {normalize_column_name(name): text for name, text in cells.items()}
-    return next((by_name[column] for column in PERSON_COLUMNS if column in by_name), "")
+    derived = {
+        PERSON: unicodedata.normalize("NFKC", find_person(cells)).strip().casefold(),
+        SUBMISSION: find_submission(cells),
+        SUBMISSION_TIME: find_submission_time(cells),
+    }
+    return cells | {name: text for name, text in derived.items() if text}

@@ -15,7 +15,8 @@ from bench.human_eval.answer_files import (
     ROUND_COLUMN,
     Answer,
 )
-from bench.inputs.tables.columns import normalize_column_name
+from bench.human_eval.platform_columns import describes_submission
+from bench.inputs.tables.columns import normalize_column_name, split_words
 
 MAX_QUESTIONS = 5
 """The most questions that the page asks about each pair."""
@@ -26,9 +27,11 @@ MIN_REPEATED_PAIRS = 2
 MIN_FRACTION = 0.8
 """The fraction of a person's repeated pairs that must have each question equally often. A few rows may be repeats."""
 
-_PERIOD_COLUMN = re.compile(r"(batch|day|date|week|wave|phase|pass|run|attempt|rep)(id|index|no|number)?|seconds")
+_PERIOD_COLUMN = re.compile(r"(batch|day|date|week|wave|phase|pass|run|attempt|rep|visit)(id|index|no|number)?")
 
-_DATE = re.compile(r"\d{4}-\d\d-\d\d")
+_TIME_WORDS = frozenset({"time", "timestamp", "seconds", "duration"})
+
+_DATE = re.compile(r"\d{4}[-/]\d\d?[-/]\d\d?|\d\d?[-/.]\d\d?[-/.]\d{4}")
 
 
 def parse_questions(texts: Sequence[str]) -> tuple[str, ...]:
@@ -59,7 +62,7 @@ def find_questions(answers: Sequence[Answer], *, anonymize: bool = False) -> dic
     spellings: dict[str, str] = {}
     for column in sorted({name for answer in answers for name in answer.cells} - IDENTITY_COLUMNS):
         is_stated = _states_question(column, answers)
-        if is_stated or _alternates(column, repeated_pairs):
+        if is_stated or (_alternates(column, repeated_pairs) and not _is_personal(column, answers)):
             values = sorted({answer.cells[column] for answer in answers if column in answer.cells})
             for number, value in enumerate(values, start=1):
                 label = str(number) if anonymize and not is_stated else value.strip()
@@ -90,10 +93,18 @@ def _states_question(column: str, answers: Sequence[Answer]) -> bool:
     return has_several_pairs({column, *person}) or not has_several_pairs(set())
 
 
+def _is_personal(column: str, answers: Sequence[Answer]) -> bool:
+    """Return whether several people each have their own values in a column, such as the codes of their visits."""
+    cells = {(answer.cells[column], answer.cells.get(PERSON)) for answer in answers if column in answer.cells}
+    return len({person for _, person in cells}) > 1 and len({value for value, _ in cells}) == len(cells)
+
+
 def _alternates(column: str, repeated_pairs: Sequence[Sequence[Answer]]) -> bool:
-    """Return whether people answered the same pairs once per value of a column that names no round or time."""
+    """Return whether people answered the same pairs once per value of a column other than a round or a time."""
     name = normalize_column_name(column)
     if COLUMNS.match_exact(column) or ROUND_COLUMN.fullmatch(name) or _PERIOD_COLUMN.fullmatch(name):
+        return False
+    if split_words(column) & _TIME_WORDS or describes_submission(column):
         return False
     filled_pairs = [rows for rows in repeated_pairs if all(column in row.cells for row in rows)]
     counts = [Counter(row.cells[column] for row in rows) for rows in filled_pairs]

@@ -13,6 +13,7 @@ from typing import Any
 from bench._system.grouping import group_by
 from bench.human_eval.answer_file_versions import HISTORY
 from bench.human_eval.answer_files import (
+    BUNDLE,
     HAS_ALIASES,
     IMPORT_TIME,
     PAGE_ID,
@@ -20,9 +21,9 @@ from bench.human_eval.answer_files import (
     TAKEN_BACK,
     Answer,
     Export,
-    list_counted_answers,
 )
-from bench.human_eval.judgements import JUDGEMENT_FORMAT
+from bench.human_eval.answer_reader import JUDGEMENT_FORMAT
+from bench.human_eval.counted_answers import list_counted_answers
 from bench.human_eval.questions import find_questions
 from bench.human_eval.video_names import CONTENT_FIELDS
 
@@ -57,7 +58,8 @@ def anonymize_exports(exports: Sequence[Export]) -> dict[str, dict[str, Any]]:
             TAKEN_BACK: " ".join(export.split_field(TAKEN_BACK)),
             "answers": answers,
         }
-    return files
+    bundle = _hash(json.dumps(files))
+    return {name: {BUNDLE: bundle, **content} for name, content in files.items()}
 
 
 def _select_fields(answer: Answer) -> dict[str, str]:

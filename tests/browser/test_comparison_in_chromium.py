@@ -433,7 +433,7 @@ def test_start_shows_each_video_above_its_button(browser, study, width, height):
 
 
 @pytest.mark.usefixtures("without_figures")
-def test_the_summary_links_to_the_strengths_and_counts_the_judges(browser, study, results):
+def test_the_summary_links_to_the_table_and_counts_the_judges(browser, study, results):
     page = start(browser, study)
     for name in ("Bob", "Cy"):
         answer(page, "tie")
@@ -442,8 +442,9 @@ def test_the_summary_links_to_the_strengths_and_counts_the_judges(browser, study
     page = open_page(browser, write_report(results), width=390, height=664)
     assert texts(page, "#people") == ["People’s answers: blind comparison (2 pairwise judgements by 2 judges)."]
     click(page, "#people a")
-    assert is_in_window(page, find(page, "[aria-label=Strengths]"))
-    assert texts(page, "[aria-label=Strengths] td:first-of-type") == ["0.00", "0.00"]
+    assert is_in_window(page, find(page, "table.user-study"))
+    assert texts(page, "table.user-study td") == ["50.0", "50.0"]
+    assert texts(page, "#strengths")[0].count("+0.00") == 2
 
 
 def test_a_stalled_pair_says_so_and_loads_after_a_retry(browser, archives):

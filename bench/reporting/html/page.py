@@ -13,7 +13,6 @@ from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.metric_names import is_time_to_failure
 from bench.analysis.ranking.digits import format_value
 from bench.analysis.temporal.break_detection import KINDS
-from bench.human_eval.agreement import summarize_judgements
 from bench.inputs.result_files.imports import is_imported_column
 from bench.report_content.sections.event_breaks import add_model_events
 from bench.report_content.sections.problems import list_missing_results
@@ -35,6 +34,7 @@ from bench.reporting.html.tables import build_page_tables
 from bench.reporting.renderers.html import create_environment, to_html
 from bench.reporting.tables import formatting
 from bench.reporting.tables.break_descriptions import describe_evidence
+from bench.reporting.tables.user_study import build_agreement_table, build_user_study_table, load_user_study
 from bench.store.records import describe_status
 from metrics.api import MetricInfo
 from metrics.cards import MetricCard, load_cards
@@ -67,6 +67,8 @@ HIDDEN_SETTINGS = ("table", "published")
 """The sections of a profile that the page does not list among the settings. They describe a protocol's table."""
 
 TEMPLATE_HELPERS: dict[str, object] = {
+    "build_agreement_table": build_agreement_table,
+    "build_user_study_table": build_user_study_table,
     "count_noun": count_noun,
     "describe_broken": describe_broken,
     "describe_evidence": describe_evidence,
@@ -201,7 +203,7 @@ def _describe_details(report: Report) -> dict[str, object]:
         "break_summaries": list(summarize_break_kinds(breaks, report.results.records).itertuples()),
         "differences": list(differences.itertuples()),
         "problems": list(list_missing_results(report).items()),
-        "judged": summarize_judgements(report),
+        "judged": load_user_study(report),
         "start_time": _format_timestamp(report.info.created),
         "settings": {name: value for name, value in report.info.settings.items() if name not in HIDDEN_SETTINGS},
     }

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from bench.errors import ConfigError
-from bench.human_eval.judgements import JUDGEMENT_FORMAT
+from bench.human_eval.answer_reader import JUDGEMENT_FORMAT
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.folder import ReportFolder

@@ -24,16 +24,12 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.human_eval.answer_file_versions import identify_origin
 from bench.human_eval.answer_files import Export
-from bench.human_eval.judgements import (
-    JUDGEMENT_FORMAT,
-    fit_judgements,
-    load_exports,
-    load_saved_judgements,
-    read_judgements,
-    remove_judgements,
-)
+from bench.human_eval.answer_reader import JUDGEMENT_FORMAT
+from bench.human_eval.bradley_terry import estimate_strengths
+from bench.human_eval.judgements import load_exports, load_saved_judgements, read_judgements, remove_judgements
 from bench.human_eval.questions import find_questions
 from bench.human_eval.shared_answers import anonymize_exports
+from bench.human_eval.votes import count_votes
 from bench.inputs.tables.reader import read_table
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
@@ -310,12 +306,12 @@ def test_judge_adds_exported_answers_to_the_report(
     output = capsys.readouterr().out
     assert "One: +" in output
     assert "2 judgements" in output
-    assert "Wobble orders 100 % of the pairs as the judges do" in output
+    assert re.search(r"Wobble +100\n", output)
     page = (store.path / "report" / "index.html").read_text()
     assert "2 pairwise judgements" in page
-    row = page.partition("One against Two")[2].partition("</tr>")[0]
-    assert re.sub("<.*?>", "", row).split() == ["1", "(50.0%)", "1", "(50.0%)", "0", "(0.0%)"]
-    (first, second) = fit_judgements(read_judgements(file, gather([store]), store.path)).items()
+    rows = page.partition('class="user-study')[2].partition("<tbody>")[2].partition("</tbody>")[0]
+    assert re.sub("<.*?>", "", rows).split() == ["One", "75.0", "Two", "25.0"]
+    (first, second) = estimate_strengths(count_votes(read_judgements(file, gather([store]), store.path))).items()
     assert (first[0], second[0]) == ("one", "two")
 
 
@@ -492,7 +488,7 @@ def test_judgements_of_hidden_videos_are_excluded_and_reported(
     loaded, others = load_saved_judgements(gather([store]))
     assert (len(loaded), others) == (len(PROMPTS) - 1, 1)
     page = write_report(store).read_text()
-    assert "(1 more are about videos that this table does not show)" in page
+    assert "Left out: 1 judgement about videos that this table does not show" in page
     main(["report", "--out", str(store.path), "--methods", "one"])
     page = (store.path / "report" / "index.html").read_text()
     assert f"All {len(PROMPTS)} judgements are about videos that this table does not show." in page
@@ -561,7 +557,7 @@ def test_judgements_from_a_combined_report_are_added_to_both_runs(
     main(["judge", str(file), *(word for folder in split for word in ("--out", str(folder)))])
     assert "One: +" in capsys.readouterr().out
     main(["report", *map(str, split), "--out", str(page.parent)])
-    assert "1 pairwise judgement by unnamed judges" in page.read_text()
+    assert "1 pairwise judgement by an unknown number of unnamed judges" in page.read_text()
 
 
 @pytest.mark.parametrize("others", [{}, {"executor": "ray"}])
@@ -820,7 +816,7 @@ def test_many_tables_read_the_stored_ones_a_fixed_number_of_times(store, tmp_pat
         reads[path] += 1
         return read_table(path, *arguments)
 
-    monkeypatch.setattr("bench.human_eval.judgements.read_table", count_reads)
+    monkeypatch.setattr("bench.human_eval.answer_reader.read_table", count_reads)
     files = [str(write_table(tmp_path / f"{number}.csv", f"1,a,r{number}")) for number in range(8)]
     main(["judge", *files, "--out", str(store.path)])
     assert max(reads.values()) == 2
@@ -1083,10 +1079,10 @@ def test_questions_in_two_tables_get_a_result_each(store, tmp_path, capsys):
     judge_criterion(store, tmp_path / "motion.csv", "motion", "aa")
     capsys.readouterr()
     judge_criterion(store, tmp_path / "looks.csv", "looks", "bb")
-    results = re.findall(r"Question: (\w+).*?(\w+) against \w+: 2 wins", capsys.readouterr().out, re.DOTALL)
+    results = re.findall(r"strengths: (\w+)\n(\w+): \+", capsys.readouterr().out)
     assert results == [("looks", "Two"), ("motion", "One")]
     page = (store.path / "report" / "index.html").read_text(encoding="utf-8")
-    assert re.findall(r"<h3>Question: (\w+)", page) == ["looks", "motion"]
+    assert re.findall(r"<li>\s*<b>(\w+):</b>", page) == ["looks", "motion"]
 
 
 def test_stored_answers_with_a_column_called_at_are_not_read_as_a_prompt_schedule(store, tmp_path):

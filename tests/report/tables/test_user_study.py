@@ -6,7 +6,12 @@ from pathlib import Path
 import pytest
 
 from bench.analysis.records.sources import gather
-from bench.reporting.tables.user_study import build_user_study_table, summarize_user_study, tabulate_user_study
+from bench.reporting.tables.user_study import (
+    build_agreement_table,
+    build_user_study_table,
+    summarize_user_study,
+    tabulate_user_study,
+)
 from bench.reporting.write import build_user_study_files
 from tests.support import stores
 from tests.support.protocol_runs import build_report
@@ -71,6 +76,42 @@ def test_the_interval_covers_the_judges_only_if_several_are_named(judge, names, 
     table = build_user_study_table(summarize_user_study(report))
     assert ("over prompts and judges" in table.legend[0]) == covers_judges
     assert (table.get_cell("oak", "Preference").interval == "[0.2, 99.8]") == covers_judges
+
+
+def test_no_interval_claims_judges_that_it_does_not_cover(judge):
+    def answer(name, question, opponent):
+        return [f"{name} {question} {prompt.id} oak {opponent} a" for prompt in stores.PROMPTS]
+
+    motion = [*answer("ann", "Motion", "elm"), *answer("bob", "Motion", "elm"), *answer("ann", "Motion", "ash")]
+    report = judge(*motion, *answer("ann", "Color", "elm"), *answer("", "Color", "elm"))
+    table = build_user_study_table(summarize_user_study(report))
+    cells = [("elm", "Motion"), ("ash", "Motion"), ("elm", "Color")]
+    assert [bool(table.get_cell(*cell).interval) for cell in cells] == [True, False, True]
+    assert table.legend == [
+        "Brackets: 95% confidence interval over prompts and judges. For Color, it does not cover differences between "
+        "judges. A confidence interval needs 3 prompts and 2 named judges."
+    ]
+
+
+def test_a_persons_answers_on_a_pair_are_averaged_everywhere(judge):
+    repeated = ["ann  fox oak elm a", "ann  fox elm oak b", "ann  fox oak elm a", "ann  fox oak elm b"]
+    study = summarize_user_study(judge(*repeated, "bob  fox oak elm b"))
+    (question,) = study.questions
+    assert question.preferences["oak"] == (0.375, None, 2)
+    assert [(method, strength.judgements) for method, strength in question.strengths.items()] == [
+        ("elm", 2),
+        ("oak", 2),
+    ]
+    assert (
+        "2 judges gave 2 answers on 1 prompt. Their pairwise agreement is 25%" in build_user_study_table(study).caption
+    )
+
+
+def test_the_agreement_omits_a_metric_that_is_equal_for_the_judged_models(judge):
+    report = judge("ann  fox oak elm a")
+    assert build_agreement_table(summarize_user_study(report)).get_cell("wobble", "Preference").text == "100"
+    store = stores.run(Path("out"), stores.info("out", ["oak", "elm", "ash"]), {"elm": 1.0})
+    assert build_agreement_table(summarize_user_study(build_report(store))).rows == []
 
 
 def test_a_question_is_escaped_in_every_format(judge):

@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from bench.analysis.records.sources import gather
-from bench.human_eval.answer_files import list_counted_answers
-from bench.human_eval.judgements import JUDGEMENT_FORMAT, load_exports, load_saved_judgements
+from bench.human_eval.answer_reader import JUDGEMENT_FORMAT
+from bench.human_eval.counted_answers import list_counted_answers
+from bench.human_eval.judgements import load_exports, load_saved_judgements
 from bench.reporting.folder import ReportFolder
 from bench.reporting.interchange.csv_text import format_csv
 from bench.reporting.interchange.data_files import tabulate_results
@@ -172,3 +173,30 @@ def test_a_report_that_stays_still_gets_the_table_of_its_study(store, run_comman
     assert ("Wrote the table" in run_command("judge answers.csv --run out").text) == is_written
     assert ("Elm & 100.0" in Path("out/report/user-study.tex").read_text()) == is_written
     assert Path("out/report/table1.csv").is_file()
+
+
+def test_an_older_export_of_the_same_browser_is_called_older(store, capsys):
+    Path(write_export("Ann", [1], [9], **EARLY)).rename("first.json")
+    Path(write_export("Ann", [2], [9, 1], **LATE)).rename("second.json")
+    assert call("judge", "second.json", "first.json", "--run", "out") == 0
+    notes = capsys.readouterr().err
+    assert (notes.count("is older than"), "older than second.json" in notes, "warning" in notes) == (1, True, False)
+    assert list_counted_ids(store) == [2]
+
+
+def test_an_answer_file_that_is_cut_off_must_be_exported_again(store, capsys):
+    file = Path(write_export("Ann", [1, 2], []))
+    file.write_text(file.read_text()[:-40])
+    assert call("judge", str(file), "--run", "out") == 2
+    assert "export it again" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("is_report_kept", [False, True])
+def test_the_screen_opens_with_the_table_of_the_file(store, run_command, is_report_kept):
+    with ReportFolder(Path("out/report")) as folder:
+        folder.write_text("table1.csv", format_csv(tabulate_results(build_report(store))))
+        folder.remove_stale_files({"highlight": "elm", "has_columns": is_report_kept})
+    Path("answers.csv").write_text("a,b,answer\noak-fox-24,elm-fox-24,b\n")
+    text = run_command("judge answers.csv --run out").text
+    assert re.search(r"(?s)Elm preferred to +Preference\s+Oak +100.0\n.*strengths\nElm: \+", text)
+    assert "Add a column `rater`" in text

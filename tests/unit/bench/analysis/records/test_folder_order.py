@@ -13,8 +13,11 @@ from bench import load
 from bench.analysis.loader import LoadedResults
 from bench.analysis.records.reviewed_times import REVIEWED_METRIC
 from bench.analysis.records.sources import gather
-from bench.human_eval.judgements import JUDGEMENT_FORMAT, fit_judgements, load_saved_judgements
+from bench.human_eval.answer_reader import JUDGEMENT_FORMAT
+from bench.human_eval.bradley_terry import estimate_strengths
+from bench.human_eval.judgements import load_saved_judgements
 from bench.human_eval.review_import import import_review
+from bench.human_eval.votes import count_votes
 from bench.report_content.sections.build import build_full_report
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting.folder import ReportFolder
@@ -59,7 +62,7 @@ def find_winner(*names):
     sources = open_folders(*names)
     judgements, num_others = load_saved_judgements(sources)
     assert (len(judgements), num_others) == (5, 0)
-    return get_folder(sources, next(iter(fit_judgements(judgements))))
+    return get_folder(sources, next(iter(estimate_strengths(count_votes(judgements)))))
 
 
 def write_judgements(path, pairs, **fields):
