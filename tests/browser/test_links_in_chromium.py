@@ -14,7 +14,7 @@ import pytest
 from bench.reporting.html.transcode import encode_preview, wrap_rgb_frames
 from bench.store.file_operations import file_digest
 from bench.store.store import Store
-from tests.browser.conftest import open_page, serve, serve_without_videos, write_page
+from tests.browser.conftest import PROMPTS, STAMPS, open_page, serve, serve_without_videos, write_page
 from tests.support.browser import (
     ENTER,
     SPACE,
@@ -192,6 +192,19 @@ def test_back_closes_a_preview_and_leaves_the_page_in_place(browser, study):
         wait_for_script(page, f"return scrollY === {top} && location.hash === '#details'")
     page.back()
     wait_for_script(page, "return !location.hash")
+
+
+def test_the_dialog_names_the_model_and_the_prompt_of_its_video(browser, report):
+    page = open_page(browser, report)
+    click(page, "#videos summary")
+    names = set()
+    for link in page.find_elements("css selector", "#videos .play")[::3]:
+        click(page, link)
+        names.add(tuple(texts(page, "#video-names > *")))
+        click(page, "#video-dialog button")
+        wait_for_script(page, "return !history.state?.hasDialog")
+    assert {model.removesuffix(" †") for model, _ in names} == {stamp.title for stamp in STAMPS.values()}
+    assert {prompt for _, prompt in names} == {PROMPTS[0].text}
 
 
 def test_back_from_a_video_keeps_the_order_of_a_sorted_table(browser, external):

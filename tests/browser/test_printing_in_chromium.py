@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 from dataclasses import replace
+from itertools import pairwise
 from xml.etree import ElementTree
 
 import pytest
@@ -13,9 +14,9 @@ from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.store.records import StoredScore
 from metrics.api import MetricInfo
-from tests.browser.conftest import open_page, skip_or_fail
+from tests.browser.conftest import open_page, skip_or_fail, write_page
 from tests.support import stores
-from tests.support.browser import click, texts, wait_for_script
+from tests.support.browser import click, find, texts, wait_for_script
 
 pytestmark = pytest.mark.slow
 
@@ -133,3 +134,47 @@ def test_each_printed_page_of_curves_has_their_axis_and_no_page_has_a_hint(brows
     assert len(with_curves) > 1
     assert all(axis in sheet for sheet in with_curves)
     assert "Click" not in " ".join(sheets)
+
+
+@pytest.fixture(scope="module")
+def ablation(run, tmp_path_factory):
+    options = ReportOptions(baseline="freenoise", highlight="streaming_t2v")
+    return write_page(run, folder=tmp_path_factory.mktemp("ablation"), options=options)
+
+
+def test_a_phone_and_a_printout_keep_the_units_and_room_for_the_highlights_bar(browser, ablation):
+    page = open_page(browser, ablation, width=390)
+    assert "cuts" in texts(page, "#table thead .unit")
+    paddings = page.execute_script("""
+        dispatchEvent(new Event("beforeprint"));
+        return [...document.querySelectorAll("th.highlight")].map((th) => parseFloat(getComputedStyle(th).paddingLeft));
+    """)
+    assert len(paddings) >= 4
+    assert min(paddings) > 5  # The bar is 3 px wide.
+
+
+def test_no_page_ends_with_a_caption_without_its_table(browser, ablation, tmp_path):
+    page = open_page(browser, ablation)
+    title, caption = texts(page, "#ablation > p.caption")[0], texts(page, "#ablation caption")[0]
+    page.execute_script("""
+        const section = document.getElementById("ablation");
+        const copies = Array.from({ length: 14 }, (_, step) => {
+            const copy = section.cloneNode(true);
+            copy.style.cssText = "break-before: page; break-inside: auto; margin: 0";
+            copy.insertAdjacentHTML("afterbegin", `<p style="height: ${480 + 15 * step}px; margin: 0"></p>`);
+            return copy;
+        });
+        section.parentElement.replaceChildren(...copies);
+    """)
+    sheets = [text for text in map(read_text, print_pages(page, tmp_path)) if title in text or caption in text]
+    assert len(sheets) == 14
+    assert all("FreeNoise" in text.partition(caption)[2] for text in sheets)
+
+
+def test_the_printed_axis_keeps_its_labels_apart_and_on_the_paper(browser, study):
+    page = open_page(browser, study, width=960)
+    page.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
+    boxes = [label.rect for label in page.find_elements("css selector", ".lanes-head .axis span")]
+    gaps = [second["x"] - first["x"] - first["width"] for first, second in pairwise(boxes)]
+    assert gaps[-1] > min(gaps[:-1]) - 5 > 0
+    assert boxes[-1]["x"] + boxes[-1]["width"] <= find(page, ".lanes").rect["width"]

@@ -157,7 +157,8 @@ def _choose_columns(labels: Sequence[str]) -> tuple[float, int]:
     num_columns = max(fitting, default=1)
     if len(labels) > MAX_NARROW_ROWS * num_columns:
         return TEXT_WIDTH, 2 * num_columns
-    return COLUMN_WIDTH, num_columns
+    num_rows = math.ceil(len(labels) / num_columns)
+    return COLUMN_WIDTH, math.ceil(len(labels) / num_rows)  # Two or four panels fill the width.
 
 
 def _measure_label_room(figure_width: float, num_columns: int) -> float:

@@ -55,7 +55,8 @@ LINE_STYLES = ("-", (0, (4, 1.5)), (0, (1, 1.2)), (0, (5, 1.2, 1, 1.2)), (0, (2.
 MAX_MARKERS = 8
 """The number of markers on a line with many points."""
 
-HIGHLIGHT_STYLE = {"color": "#111827", "linestyle": "-", "linewidth": 1.8, "zorder": 3}
+HIGHLIGHT_COLOR = "#111827"
+HIGHLIGHT_STYLE = {"color": HIGHLIGHT_COLOR, "linestyle": "-", "linewidth": 1.8, "zorder": 3}
 NOTE_COLOR = "#475569"
 
 MAX_INTERVALS = 4
@@ -174,7 +175,8 @@ def create_figure(width: float, height: float) -> Figure:
 def get_method_style(report: Report, method: str) -> tuple[str, str]:
     """Return a model's color and marker, which are the same in every figure and player."""
     index = _find_style_index(report, method)
-    return COLORS[index % len(COLORS)], MARKERS[index % len(MARKERS)]
+    color = HIGHLIGHT_COLOR if method == report.highlight else COLORS[index % len(COLORS)]
+    return color, MARKERS[index % len(MARKERS)]
 
 
 def _find_style_index(report: Report, method: str) -> int:

@@ -15,7 +15,7 @@ from bench.report_content.sections.timelines import choose_axis_end
 from bench.reporting.figures.model_curves import describe_cut_videos
 from bench.reporting.figures.model_plot import ModelPlot
 from bench.reporting.figures.saving import SavedFigure
-from bench.reporting.figures.style import MAX_INTERVALS, find_row, paper_style
+from bench.reporting.figures.style import find_row, paper_style
 from bench.reporting.folder import ReportFolder
 
 TICK_LENGTH = 18
@@ -101,11 +101,11 @@ def _round_up_step(seconds: float) -> float:
 
 
 def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
-    """Write `survival.pdf`. If the bands do not fit into one plot, each model gets a panel."""
+    """Write `survival.pdf`. Each model has a panel, because the curves coincide until a first video fails."""
     labels = {model.row.method: find_row(report, model.row.method).title for model in report.stability}
     x_label = _label_time_axis(report)
     with paper_style():
-        plot = ModelPlot(report, labels, "Videos not yet failed", "", x_label, needs_panels=len(labels) > MAX_INTERVALS)
+        plot = ModelPlot(report, labels, "Videos not yet failed", "", x_label, needs_panels=len(labels) > 1)
         for model in report.stability:
             _plot_curve(plot, model)
         plot.axes.set_xlim(0, 1.02 * choose_survival_axis(report.stability))

@@ -1,7 +1,8 @@
 // Play a video from a list or a table. No video is loaded before its link is clicked, and only one plays at a time.
 "use strict";
-const videoDialog = createElement("dialog", { id: "video-dialog", "aria-label": "Video" });
-videoDialog.append(createElement("form", { method: "dialog" }, createElement("button", {}, "Close")));
+const videoDialog = createElement("dialog", { id: "video-dialog", "aria-labelledby": "video-names" });
+const videoNames = createElement("div", { id: "video-names" });
+videoDialog.append(createElement("form", { method: "dialog" }, videoNames, createElement("button", {}, "Close")));
 document.getElementById("details").append(videoDialog);
 
 // Unlike `decodeURIComponent`, this accepts a file name that is not UTF-8.
@@ -28,8 +29,10 @@ function playLink(link) {
   loadVideo(video, link.href);
   const item = link.closest("li");
   (item ?? videoDialog).append(playback);
-  if (item) video.focus({ preventScroll: true });
-  else if (!videoDialog.open) openVideoDialog();
+  if (item) return video.focus({ preventScroll: true });
+  const { model, prompt } = link.closest("[data-model]").dataset;
+  videoNames.replaceChildren(createElement("b", {}, model), createElement("span", { class: "more", dir: "auto" }, prompt));
+  if (!videoDialog.open) openVideoDialog();
 }
 
 // The dialog has its own entry in the history, so that Back closes it and leaves the page where it is.

@@ -1,10 +1,11 @@
 """The models of Table 1 have the same style in every report, and other models differ from them."""
 
 import re
+from dataclasses import replace
 
 import pytest
 
-from bench.reporting.figures.style import COLORS, choose_line_style, choose_panel_style
+from bench.reporting.figures.style import COLORS, choose_line_style, choose_panel_style, get_method_style
 from tests.conftest import REPOSITORY
 from tests.support.reports import report_from_scores
 
@@ -47,3 +48,9 @@ def test_models_differ_in_color_while_colors_are_left_and_always_in_their_lines(
     styles = list_styles(methods).values()
     assert len({(style["color"], style["linestyle"]) for style in styles}) == len(methods)
     assert len({(style["marker"], style["linestyle"]) for style in styles}) == len(methods)
+
+
+def test_the_highlighted_model_has_the_color_of_its_curves_in_the_players():
+    report = replace(build_report(["ours", "base"]), highlight="ours")
+    color, _ = get_method_style(report, "ours")
+    assert color == choose_line_style(report, "ours")["color"] == choose_panel_style(report, "ours")["color"]

@@ -118,16 +118,15 @@ def test_table_and_figures_fit_a_column_at_their_natural_size(paper):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("num_models", [3, 5], ids=["one plot", "a panel per model"])
-def test_highlighted_model_has_one_color_for_line_and_band(num_models, tmp_path, monkeypatch):
+@pytest.mark.parametrize("num_models", [2, 5])
+def test_each_survival_band_has_a_panel_and_the_color_of_its_line(num_models, tmp_path, monkeypatch):
     figures = []
     monkeypatch.setattr(saving, "save_pdf", lambda figure, *_: figures.append(figure))
     report = stability_report({f"m{n}": [stability_scores(2.0 + n), stability_scores()] for n in range(num_models)})
     draw_survival(replace(report, highlight="m1"), ReportFolder(tmp_path))
     color = HIGHLIGHT_STYLE["color"]
     (axes,) = [axes for axes in figures[0].axes if any(line.get_color() == color for line in axes.lines)]
-    bands = [band for band in axes.findobj(PolyCollection) if to_hex(band.get_facecolor()[0]) == color]
-    assert bands == [max(axes.findobj(PolyCollection), key=lambda band: band.get_alpha())]
+    assert [to_hex(band.get_facecolor()[0]) for band in axes.findobj(PolyCollection)] == [color]
 
 
 def test_bold_title_of_a_panel_stays_inside_the_figure(tmp_path, monkeypatch):
