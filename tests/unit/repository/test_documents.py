@@ -1,5 +1,6 @@
 """The documentation is accurate: links resolve, and the files that it mentions exist."""
 
+import ast
 import re
 import shlex
 import tomllib
@@ -117,6 +118,20 @@ def test_sources_name_only_pages_that_exist() -> None:
     }
     assert ("docs/guides/gpus.md", "bench/_system/devices.py") in named
     assert {(path, file) for path, file in named if not (REPOSITORY / path).exists()} <= OTHER_PATHS
+
+
+def test_the_architecture_opens_with_a_main_path_whose_functions_exist() -> None:
+    heading, _, section = (REPOSITORY / "docs/architecture.md").read_text("utf-8").split("\n## ")[1].partition("\n")
+    assert heading == "The main path"
+    rows = [line for line in section.splitlines() if line.startswith("| ") and not line.startswith("| Step ")]
+    steps = [re.findall(r"`([^`]+)`", row)[-2:] for row in rows]
+    assert {"run", "Mawe.windows", "build_paper_table_1"} <= {function for _, function in steps}
+    for file, function in steps:
+        scope = ast.parse((REPOSITORY / file).read_text("utf-8"))
+        for name in function.split("."):
+            definitions = {node.name: node for node in scope.body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
+            assert name in definitions, f"{file} has no {function}"
+            scope = definitions[name]
 
 
 def test_changelog_and_citation_state_the_current_version() -> None:
