@@ -243,7 +243,7 @@ def test_animatediff_last_step_leaves_no_noise() -> None:
 def test_animatediff_accepts_every_noise_schedule_solver(solver: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Every scheduler gets AnimateDiff's noise schedule, and those of its DDIM settings that it supports."""
     stored = PNDMScheduler(beta_schedule="scaled_linear", beta_start=0.00085, set_alpha_to_one=False)
-    pipeline = SimpleNamespace(scheduler=stored, vae=SimpleNamespace())
+    pipeline = SimpleNamespace(scheduler=stored, vae=SimpleNamespace(), tokenizer=SimpleNamespace(vocab_size=0))
     for name, result in (("load_pipeline", pipeline), ("load_network", None), ("resolve_weights", Path())):
         monkeypatch.setattr(f"baselines.animatediff.pipeline.{name}", lambda *_, result=result: result)
     monkeypatch.setattr("baselines.animatediff.pipeline.limit_vae_memory", lambda *_: None)
