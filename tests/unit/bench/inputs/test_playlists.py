@@ -1,4 +1,4 @@
-"""The segments of a streamed video never count as videos, and the advised command joins them."""
+"""The segments of a streamed video never count as videos, and a command is advised only if it joins them all."""
 
 import shutil
 import subprocess
@@ -26,11 +26,21 @@ def write_playlist(segments, first=0, end="#EXT-X-ENDLIST", prefix=""):
 def read_advice(*paths, manifest=""):
     with pytest.raises(ConfigError, match="playlist of one streamed video") as refusal:
         collect(paths, "a wall", manifest)
-    return str(refusal.value).partition("\n")[2]
+    return str(refusal.value)
 
 
-def assert_joins_into(advice, joined, parts):
-    subprocess.run(["sh", "-ec", advice], check=True, capture_output=True, stdin=subprocess.DEVNULL, timeout=60)
+def read_commands(*paths):
+    return [line.strip() for line in read_advice(*paths).splitlines() if line.startswith("  ")]
+
+
+def assert_asks_for_a_whole_file(argument, reason):
+    advice = read_advice(argument)
+    assert (reason in advice, "one whole file" in advice, "ffmpeg " in advice) == (True, True, False)
+
+
+def assert_joins_into(commands, joined, parts):
+    script = "\n".join(commands)
+    subprocess.run(["sh", "-ec", script], check=True, capture_output=True, stdin=subprocess.DEVNULL, timeout=60)
     expected = np.concatenate([frames for part in parts for frames in read_frames(part)])
     assert np.array_equal(np.concatenate(list(read_frames(joined))), expected)
     assert probe(joined).fps == FPS
@@ -44,16 +54,42 @@ def test_every_way_to_name_the_segments_gets_the_same_advice(argument):
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_playlist_that_ffmpeg_cannot_read_is_bypassed(encoding):
+def test_a_playlist_in_another_encoding_gets_no_command(encoding):
     write_playlist(write_segments("ours"))
     Path("ours/0.m3u8").write_text(Path("ours/0.m3u8").read_text(), encoding)
-    assert "concat:" in read_advice("ours")
+    assert_asks_for_a_whole_file("ours", "UTF-8")
 
 
-def test_dropped_segments_are_found_by_the_number_that_counts():
-    segments = [part.rename(f"ours/seg-{index}-v1.ts") for index, part in enumerate(write_segments("ours"))]
-    write_playlist(segments, first=2)
-    assert "|".join(map(str, segments)) in read_advice("ours")
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [({"first": 1}, "the start"), ({"end": ""}, "the end"), ({"prefix": "https://example.org/live/"}, "not here")],
+)
+@pytest.mark.parametrize("argument", ["ours", "ours/part0.ts", "ours/0.m3u8"])
+def test_an_incomplete_playlist_gets_no_command(options, reason, argument):
+    write_playlist(write_segments("ours"), **options)
+    assert_asks_for_a_whole_file(argument, reason)
+
+
+def test_a_missing_segment_or_a_list_of_whole_mp4_files_gets_no_command():
+    segments = [segment.rename(segment.with_suffix(".mp4")) for segment in write_segments("ours")]
+    write_playlist(segments)
+    assert_asks_for_a_whole_file("ours", "#EXT-X-MAP")
+    segments[1].unlink()
+    assert_asks_for_a_whole_file("ours", "not here")
+
+
+def test_a_playlist_that_states_that_it_is_complete_may_start_at_any_number():
+    write_playlist(write_segments("ours"), first=1, end="#EXT-X-PLAYLIST-TYPE:VOD\n#EXT-X-ENDLIST")
+    assert len(read_commands("ours")) == 2
+
+
+def test_each_video_gets_either_one_command_or_a_reason():
+    write_playlist(write_segments("ours/fox"))
+    shutil.copy("ours/fox/0.m3u8", "ours/fox/1.m3u8")
+    write_playlist(write_segments("ours/owl"), end="")
+    (command,) = (command for command in read_commands("ours") if command.startswith("ffmpeg"))
+    assert "fox" in command
+    assert "ours/owl/0.m3u8 lacks the end" in read_advice("ours").replace("\\", "/")
 
 
 def test_each_stream_keeps_its_folders_name():
@@ -70,8 +106,8 @@ def test_several_bit_rates_and_the_sound_are_one_video():
         '#EXTM3U\n#EXT-X-MEDIA:TYPE=AUDIO,URI="audio/0.m3u8"\n'
         "#EXT-X-STREAM-INF:BANDWIDTH=900\nlow/0.m3u8\n#EXT-X-STREAM-INF:BANDWIDTH=2000,CODECS=x\nhigh/0.m3u8\n"
     )
-    _, command = read_advice("ours").replace("\\", "/").splitlines()
-    assert command.strip() == "ffmpeg -i ours/high/0.m3u8 -an -c copy ours-joined/fox.mp4"
+    _, command = read_commands("ours")
+    assert command.replace("\\", "/") == "ffmpeg -i ours/high/0.m3u8 -an -c copy ours-joined/fox.mp4"
 
 
 def test_a_manifest_cannot_list_segments():
@@ -91,27 +127,29 @@ def test_whole_videos_are_accepted_beside_a_players_list_and_beside_a_stream():
 @needs_ffmpeg
 @pytest.mark.slow
 @pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("options", [{}, {"end": ""}, {"first": 2}, {"prefix": "https://example.org/live/"}], ids=str)
-def test_the_advice_joins_all_segments_of_an_hls_stream(options, restarts):
+def test_the_advice_joins_all_segments_of_an_hls_stream(restarts):
     segments = write_segments("my model", restarts)
-    write_playlist(segments, **options)
-    assert_joins_into(read_advice("my model"), f"my model-joined/0.{'ts' if options else 'mp4'}", segments)
+    write_playlist(segments)
+    assert_joins_into(read_commands("my model"), "my model-joined/0.mp4", segments)
 
 
 @needs_ffmpeg
 @pytest.mark.slow
 @pytest.mark.parametrize("folder", ["ours", "ours/0"])
 @pytest.mark.parametrize(
-    "output",
+    ("output", "reason"),
     [
-        "-hls_time 0.5 -hls_segment_type fmp4 -hls_list_size 0 {}/0.m3u8",
-        "-hls_time 0.5 -hls_segment_type fmp4 -hls_list_size 2 {}/0.m3u8",
-        "-seg_duration 0.5 {}/0.mpd",
-        "-seg_duration 0.5 -use_template 0 -media_seg_name part$Number$.mp4 {}/0.mpd",
+        ("-hls_time 0.5 -hls_segment_type fmp4 -hls_list_size 0 {}/0.m3u8", ""),
+        ("-hls_time 0.5 -hls_segment_type fmp4 -hls_list_size 2 {}/0.m3u8", "the start"),
+        ("-seg_duration 0.5 {}/0.mpd", "DASH"),
+        ("-seg_duration 0.5 -use_template 0 -media_seg_name part$Number$.mp4 {}/0.mpd", "DASH"),
     ],
 )
-def test_the_advice_joins_fragmented_mp4_files(output, folder):
+def test_fragmented_mp4_files_are_joined_only_from_a_complete_hls_playlist(output, reason, folder):
     whole = write_with_gaps("whole.mp4", 0)
     Path(folder).mkdir(parents=True)
     subprocess.run(["ffmpeg", "-v", "error", "-i", whole, "-c", "copy", *output.format(folder).split()], check=True)
-    assert_joins_into(read_advice("ours"), "ours-joined/0.mp4", [whole])
+    if reason:
+        assert_asks_for_a_whole_file("ours", reason)
+    else:
+        assert_joins_into(read_commands("ours"), "ours-joined/0.mp4", [whole])
