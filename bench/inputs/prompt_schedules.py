@@ -62,6 +62,11 @@ _SWITCH_TIME = re.compile(
 )
 """A time in frames (`160`), in seconds (`2.5s`), or as a fraction of the video (`3/6`)."""
 
+_LIST_FORM = re.compile(
+    r"""\s*\[\s*(?:\{\s*["'](?:at|text|prompt|cut)["']|["'].*?["']\s*,\s*["'].*\]\s*\Z)""", re.DOTALL
+)
+"""A changing prompt as a list of objects, or of several strings. `[wide shot] a fox` is a single prompt."""
+
 _EXPORTED_INTEGER = re.compile(r"(?P<digits>\d+)(?:[.,]0{1,2}|[eE]\+?(?P<exponent>\d{1,2}))?")
 """An integer as spreadsheets and pandas may write it: `42`, `42.0`, `42,00`, `1e3`."""
 
@@ -140,9 +145,7 @@ def parse_schedule(values: Mapping[str, Any], where: str) -> Schedule:
     Raises:
         ConfigError: the value is neither a string nor a valid schedule.
     """
-    value = values.get("prompts", values.get("prompt", ""))
-    if "prompts" in values:
-        value = parse_list_cell(value, "prompts", where)
+    value = read_prompt_cell(values, where)
     if isinstance(value, list):
         schedule = tuple(_parse_segment(item, where) for item in value)
     elif isinstance(value, bool) or not isinstance(value, str | int | float):
@@ -160,6 +163,16 @@ def parse_schedule(values: Mapping[str, Any], where: str) -> Schedule:
     if "cut" in values and len(schedule) > 1:
         schedule = _apply_cuts(schedule, values["cut"], where)
     return _apply_chunk_times(schedule, values, where) if "switch_chunks" in values else schedule
+
+
+def read_prompt_cell(values: Mapping[str, Any], where: str) -> Any:
+    """Return a row's `prompts` or `prompt`, and parse a list. A prompt that `score_prompt` repeats stays a text."""
+    if "prompts" in values:
+        return parse_list_cell(values["prompts"], "prompts", where)
+    value = values.get("prompt", "")
+    if isinstance(value, str) and _LIST_FORM.match(value) and value != values.get("score_prompt"):
+        return parse_list_cell(value.strip(), "prompt", where)
+    return value
 
 
 def parse_list_cell(value: Any, column: str, where: str) -> Any:

@@ -21,7 +21,7 @@ from bench._system.console import join_words, log_message
 from bench._system.grouping import group_by
 from bench.config.prompt import normalize_prompt
 from bench.errors import ConfigError
-from bench.inputs.prompt_schedules import normalize_integer, parse_list_cell
+from bench.inputs.prompt_schedules import normalize_integer, read_prompt_cell
 from bench.inputs.tables.columns import split_words
 from bench.inputs.tables.reader import Row
 from bench.inputs.times import NUMBER, format_seconds, parse_seconds
@@ -190,7 +190,7 @@ def _attach_listed_times(row: Row) -> tuple[Row, list[str]]:
     """Give the prompts of a row the times in a list next to them. Return the row, and the fields that supplied them."""
     if not row.unread or "switch_chunks" in row.known:
         return row, []
-    texts = parse_list_cell(row.known.get("prompts"), "prompts", row.where) or row.known.get("prompt")
+    texts = read_prompt_cell(row.known, row.where)
     if not (isinstance(texts, list) and len(texts) > 1 and all(isinstance(text, str) for text in texts)):
         return row, []
     fields = {name: split_values(value) for name, value in row.unread.items()}

@@ -376,3 +376,25 @@ def test_columns_that_only_resemble_secrets_keep_their_values(tmp_path, capsys):
     (video,) = read_manifest(write(tmp_path, json.dumps({"path": "a.mp4", **columns}), "m.jsonl"))
     assert dict(video.extra) == columns
     assert "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("column", ["prompt", "text", "prompts"])
+@pytest.mark.parametrize("format_cell", [json.dumps, str, lambda value: json.dumps(value, indent=1)])
+@pytest.mark.parametrize("schedule", [[{"at": 0, "text": "rain"}, {"at": "5s", "text": "sun"}], ["rain", "sun"]])
+def test_a_cell_with_a_list_gives_the_schedule_that_json_gives(tmp_path, column, format_cell, schedule):
+    (tmp_path / "m.json").write_text(json.dumps([{"path": "a.mp4", "prompt": schedule}]))
+    with (tmp_path / "m.csv").open("w", newline="") as file:
+        csv.writer(file).writerows([["path", column], ["a.mp4", format_cell(schedule)]])
+    (from_csv,), (from_json,) = read_manifest(tmp_path / "m.csv"), read_manifest(tmp_path / "m.json")
+    assert from_csv.texts == from_json.texts
+    assert [segment.text for segment in from_csv.texts] == ["rain", "sun"]
+
+
+@pytest.mark.parametrize(
+    ("prompt", "is_repeated"),
+    [("[wide shot] a fox", False), ('["Open" sign] a shop', False), ('[{"shot": 1}]', False), ('["a", "b"]', True)],
+)
+def test_other_prompts_in_brackets_stay_whole(tmp_path, prompt, is_repeated):
+    with (tmp_path / "m.csv").open("w", newline="") as file:
+        csv.writer(file).writerows([["path", "prompt", "score_prompt"], ["a.mp4", prompt, prompt * is_repeated]])
+    assert [(video.prompt, video.texts) for video in read_manifest(tmp_path / "m.csv")] == [(prompt, ())]
