@@ -8,17 +8,12 @@ from bench.analysis.exclusion_rules.comparable import OUTDATED_FRAMES
 from bench.store.external_videos import is_animated_image, is_resampled, may_be_outdated, outdated_reason, stated_rate
 from bench.store.records import Record
 from metrics.decoding.rates import same_rate
-from metrics.decoding.revisions import READER_REVISION
 from metrics.decoding.source_checks import IRREGULAR_STEPS
 
 
 def flag_outdated(records: Sequence[Record]) -> tuple[Record, ...]:
     """Return the records, with `OUTDATED_FRAMES` added to those that cannot be compared with the others."""
-    current = [
-        record
-        for record in records
-        if record.status == "ok" and (record.reader_revision == READER_REVISION or not record.source)
-    ]
+    current = [record for record in records if record.status == "ok" and (record.reader_revision or not record.source)]
     rates = {stated_rate(record) for record in current}
     irregular = any(flag.startswith(IRREGULAR_STEPS) for record in current for flag in record.flags)
 

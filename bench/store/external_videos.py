@@ -20,7 +20,7 @@ from metrics.decoding import DEFAULT_FPS, frame_files
 from metrics.decoding.joins import is_standard_rate
 from metrics.decoding.rates import DELAY_STEPS, with_rounding
 from metrics.decoding.reader import has_joins
-from metrics.decoding.revisions import READER_REVISION, change_since_first_revision
+from metrics.decoding.revisions import change_since_first_revision, has_only_true_joins
 from metrics.decoding.source_checks import UNEVEN_FPS_PREFIX, stored_file
 from metrics.errors import VideoError
 from metrics.features.cache import content_hash, content_name, file_hashes
@@ -151,11 +151,11 @@ def stated_rate(record: Record) -> float:
 
 def may_be_outdated(record: Record) -> bool:
     """Return whether an earlier release may have read this video differently. The file is not opened."""
-    return _may_have_other_frames(record) or _may_have_uncorrected_joins(record)
+    return _may_have_other_frames(record) or _may_have_uncorrected_joins(record) or _may_have_false_joins(record)
 
 
 def _may_have_other_frames(record: Record) -> bool:
-    if record.status != "ok" or not record.source or record.reader_revision >= READER_REVISION:
+    if record.status != "ok" or not record.source or record.reader_revision > 0:
         return False
     return is_resampled(record) or is_animated_image(record)
 
@@ -167,6 +167,10 @@ def _may_have_uncorrected_joins(record: Record) -> bool:
         return False
     is_uneven = any(flag.startswith(UNEVEN_FPS_PREFIX) for flag in record.flags)
     return bool(record.damaged) or is_uneven or is_resampled(record) or not is_standard_rate(record.fps)
+
+
+def _may_have_false_joins(record: Record) -> bool:
+    return record.status == "ok" and bool(record.is_joined) and record.reader_revision == 1
 
 
 def outdated_reason(record: Record, path: Path) -> str | None:
@@ -183,6 +187,8 @@ def outdated_reason(record: Record, path: Path) -> str | None:
             return unknown
         if _may_have_uncorrected_joins(record) and has_joins(path):
             return "an earlier release took the joins between chunks for damage or for another frame rate"
+        if _may_have_false_joins(record) and not has_only_true_joins(path):
+            return "an earlier release took uneven timestamps for joins between chunks"
         return change_since_first_revision(path, record.wanted) if _may_have_other_frames(record) else ""
     except (VideoError, OSError) as error:
         raise_if_transient(error)

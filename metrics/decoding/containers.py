@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from itertools import accumulate
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -12,7 +13,7 @@ from av.format import Flags
 from av.stream import Disposition
 
 from metrics.decoding.color import RgbConverter
-from metrics.decoding.joins import FrameClock, has_tiny_gaps, is_standard_rate, mark_false_alarms, measure_joined_rate
+from metrics.decoding.joins import FrameClock, find_tiny_gaps, is_standard_rate, mark_false_alarms, measure_joined_rate
 from metrics.decoding.orientation import make_upright
 from metrics.decoding.source_checks import (
     DEFAULT_FPS,
@@ -164,7 +165,9 @@ def read_packet_times(path: Path) -> PacketTimes:
             for group in groups
             for stamp in sorted(group)
         ]
-    return PacketTimes([time - times[0] for time in times], clock.has_joins or has_false_alarms or has_tiny_gaps(times))
+    tiny_gaps = find_tiny_gaps(times)
+    has_tiny_joins = bool(tiny_gaps) and tiny_gaps.issubset(accumulate(map(len, groups)))
+    return PacketTimes([time - times[0] for time in times], clock.has_joins or has_false_alarms or has_tiny_joins)
 
 
 def has_transparent_first_frame(path: Path) -> bool:

@@ -1,12 +1,12 @@
 """Recognize the joins of a video whose chunks were encoded one by one, and joined without encoding them again.
 
-A chunk's timestamps may restart, or follow after a small gap, because its sound is longer than its pictures. In
-MPEG-TS, the packet counter restarts too. None of this changes a picture.
+Every chunk begins with a keyframe. Its timestamps may restart, or follow after a small gap, because a chunk's sound is
+longer than its pictures. In MPEG-TS, the packet counter restarts too. None of this changes a picture.
 
 Example: the second chunk starts 23 ms late, and the third starts at zero.
     >>> clock = FrameClock()
     >>> times = [0, 0.1, 0.2, 0.3, 0.423, 0.523, 0.623, 0.723, 0, 0.1]
-    >>> [round(clock.advance(time, is_keyframe=time == 0), 3) for time in times]
+    >>> [round(clock.advance(time, is_keyframe=time in (0, 0.423)), 3) for time in times]
     [0.0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9]
 """
 
@@ -44,7 +44,8 @@ PARSER_DELAY = 2
 class FrameClock:
     """Converts timestamps to those of a video that was encoded in one piece.
 
-    A gap of whole frames is left as it is, because it cannot be told from dropped frames.
+    A gap of whole frames is left as it is, because it cannot be told from dropped frames. Once a gap has occurred where
+    no chunk can begin, the timestamps are uneven, as in a screen recording. Later gaps are then left too.
 
     Attributes:
         has_joins: Whether there was a join so far, after which the video went on at the same frame rate.
@@ -58,17 +59,20 @@ class FrameClock:
         self._period = 0.0
         self._steady_steps = 0
         self._jitter = 0.0
+        self._follows_keyframe = False
+        self._is_uneven = False
 
     def advance(self, seconds: float, *, is_keyframe: bool) -> float:
         """Return the corrected time of the next frame in display order."""
         if self._previous is not None:
             self._observe(seconds - self._previous, is_keyframe=is_keyframe)
-        self._previous = seconds
+        self._previous, self._follows_keyframe = seconds, is_keyframe
         return seconds + self._offset + self._unconfirmed_offset
 
     def _observe(self, step: float, *, is_keyframe: bool) -> None:
         correction, self._unconfirmed_offset = self._unconfirmed_offset, 0.0
         is_steady = self._steady_steps >= MIN_STEADY_STEPS
+        may_begin_chunk = is_keyframe and not self._follows_keyframe  # In MJPEG and ProRes, every frame is a keyframe.
         if abs(step - self._period) <= STEP_TOLERANCE:
             self._jitter = max(self._jitter, abs(step - self._period))
             self._steady_steps += 1
@@ -77,14 +81,17 @@ class FrameClock:
             self.has_joins |= bool(correction)
         elif is_steady and _is_multiple(step, self._period, min(STEP_TOLERANCE, EXACT_TOLERANCE + 2 * self._jitter)):
             self._steady_steps += 1
-        elif is_steady and (is_keyframe if step <= 0 else self._is_small_gap(step)):
+        elif is_steady and (is_keyframe if step <= 0 else may_begin_chunk and self._is_gap_of_join(step)):
             self._unconfirmed_offset, self._steady_steps = self._period - step, 0
         else:
+            self._is_uneven |= is_steady and not may_begin_chunk
             self._period, self._steady_steps = step, 1
 
-    def _is_small_gap(self, step: float) -> bool:
+    def _is_gap_of_join(self, step: float) -> bool:
         chunk_seconds = (self._steady_steps + 1) * self._period
-        return abs(step - self._period) <= min(MAX_GAP_SECONDS, MAX_GAP_FRACTION * chunk_seconds)
+        return not self._is_uneven and abs(step - self._period) <= min(
+            MAX_GAP_SECONDS, MAX_GAP_FRACTION * chunk_seconds
+        )
 
 
 def _is_multiple(step: float, period: float, tolerance: float = STEP_TOLERANCE) -> bool:
@@ -102,24 +109,25 @@ def is_standard_rate(fps: float) -> bool:
     return math.isclose(fps, find_standard_rate(fps), rel_tol=1e-5)
 
 
-def has_tiny_gaps(times: Sequence[float]) -> bool:
-    """Return whether a few intervals are longer than the others, by too little for `FrameClock` to correct them.
+def find_tiny_gaps(times: Sequence[float]) -> set[int]:
+    """Return the frames after the few intervals that differ from the others by too little for `FrameClock` to correct.
 
     Rounded timestamps differ in many intervals, or by the whole millisecond to which they are rounded.
     """
     steps = [later - earlier for earlier, later in pairwise(times)]
     if len(steps) <= MIN_STEADY_STEPS or max(steps) - min(steps) > STEP_TOLERANCE:
-        return False
+        return set()
     usual = median(steps)
-    gaps = [step - usual for step in steps if abs(step - usual) > EXACT_TOLERANCE]
-    return 0 < len(gaps) <= MAX_GAP_FRACTION * len(steps) and not math.isclose(abs(gaps[0]), 0.001, rel_tol=0.02)
+    gaps = {frame: gap for frame, step in enumerate(steps, start=1) if (gap := abs(step - usual)) > EXACT_TOLERANCE}
+    are_few = 0 < len(gaps) <= MAX_GAP_FRACTION * len(steps)
+    return set(gaps) if are_few and not math.isclose(gaps[min(gaps)], 0.001, rel_tol=0.02) else set()
 
 
 def measure_joined_rate(times: Sequence[float]) -> float | None:
     """Return the mean frame rate, given the times of a `FrameClock`, or None if the frame rate is variable."""
     steps = [later - earlier for earlier, later in pairwise(times)]
     usual = median(steps)
-    tolerance = EXACT_TOLERANCE if has_tiny_gaps(times) else STEP_TOLERANCE
+    tolerance = EXACT_TOLERANCE if find_tiny_gaps(times) else STEP_TOLERANCE
     period = fmean([step for step in steps if abs(step - usual) <= tolerance] or [usual])
     if not all(_is_multiple(step, period) for step in steps):
         return None

@@ -125,7 +125,7 @@ class VideoReader:
         if self._color_conversion != "exact":
             parts.append(self._color_conversion)
         if wanted and wanted.rate and has_joins(self._path):  # Their correction changes which frames are selected.
-            parts.append("joined")
+            parts.append("joined at keyframes")
         return " ".join(filter(None, parts))
 
     def frames(

@@ -11,12 +11,21 @@ from pathlib import Path
 
 from metrics.decoding.delays import read_timeline
 from metrics.decoding.headers import read_frame_times
+from metrics.decoding.joins import measure_joined_rate
 from metrics.decoding.rates import TIME_TOLERANCE, FrameSelector
 from metrics.decoding.reader import FrameFormat
 from metrics.decoding.source_checks import source_kind
 
-READER_REVISION = 1
-"""Revision 1 expands held frames, and resamples to the nearest frame instead of the next one."""
+READER_REVISION = 2
+"""Revision 1 expands held frames, and resamples to the nearest frame. Revision 2 finds joins only at keyframes."""
+
+
+def has_only_true_joins(path: Path) -> bool:
+    """Return whether joins explain all uneven times of a video. If so, revision 1 read the video alike."""
+    from metrics.decoding.containers import read_packet_times
+
+    times, has_joins = read_packet_times(path)
+    return has_joins and len(times) > 1 and measure_joined_rate(times) is not None
 
 
 def change_since_first_revision(path: Path, wanted: FrameFormat | None) -> str:

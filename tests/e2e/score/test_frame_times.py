@@ -19,7 +19,7 @@ from generators.api import InitialChunk, Request
 from generators.video_files import write_clip, write_images
 from metrics.decoding import read_frames
 from metrics.decoding.delays import Timeline
-from tests.support.chunked_videos import write_with_gaps
+from tests.support.chunked_videos import write_timed, write_with_gaps
 
 MOVING = np.random.default_rng(0).integers(0, 250, (32, 32, 32, 3), np.uint8)
 FROZEN = MOVING[np.minimum(np.arange(32), 15)]
@@ -243,3 +243,19 @@ def test_only_joined_videos_are_scored_again_and_then_equal_the_whole_video(monk
     assert (joined.is_joined, whole.is_joined) == (True, None)
     assert (joined.fps, joined.flags) == (whole.fps, whole.flags)
     assert joined.scores["flickering"].value == whole.scores["flickering"].value
+
+
+@pytest.mark.parametrize("options", [{}, {"rate": 8}])
+def test_only_videos_that_were_mistaken_for_joined_are_scored_again(options):
+    write_with_gaps("joined/a.mp4", 0.023)
+    write_with_gaps("whole/a.mp4", 0)
+    write_timed("recorded/a.mp4", [index * 64 // 30 / 64 for index in range(48)], keyframe_interval=48)
+    models = ["joined", "recorded", "whole"]
+    bench.score(models, "a wall", metrics="flickering", out="old", **options)
+    expected = {record.method: record.fps for record in records_of("old")}
+    for record in records_of("old"):
+        misread = {"is_joined": True, "fps": options.get("rate", 32.0)} if record.method == "recorded" else {}
+        Store("old").save(replace(record, reader_revision=1, **misread))
+    bench.score(models, "a wall", metrics="flickering", out="old", **options)
+    assert {record.method: record.fps for record in records_of("old")} == expected
+    assert [record.method for record in records_of("old") if record.reader_revision > 1] == ["recorded"]

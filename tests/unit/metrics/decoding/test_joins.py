@@ -25,6 +25,13 @@ def assert_reads_as_whole(path, fps=FPS):
     assert read_frame_times(path)[1] == pytest.approx(np.arange(NUM_FRAMES) / fps, abs=0.002)
 
 
+def assert_keeps_its_times(path, times):
+    fps, _, condition = read(path)
+    with av.open(str(path)) as container:
+        assert fps == float(container.streams.video[0].average_rate) != FPS
+    assert (condition.is_joined, condition.seconds) == (False, pytest.approx(times[-1], abs=1e-4))
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 def test_appended_segments(tmp_path, restarts):
     assert_reads_as_whole(write_appended(tmp_path / "a.ts", restarts))
@@ -45,9 +52,21 @@ def test_gaps_at_the_joins(tmp_path, name, gap, fps):
     assert_reads_as_whole(write_with_gaps(tmp_path / name, gap, fps), fps)
 
 
-def test_gaps_remain_joins_after_encoding_again(tmp_path):
-    times = [index / FPS + index // CHUNK_FRAMES * 0.023 for index in range(NUM_FRAMES)]
-    assert_reads_as_whole(write_timed(tmp_path / "a.mp4", times, keyframe_interval=NUM_FRAMES))
+@pytest.mark.parametrize("keyframe_interval", [1, 15, NUM_FRAMES])
+@pytest.mark.parametrize(
+    "times",
+    [
+        pytest.param([index * 64 // 30 / 64 for index in range(NUM_FRAMES)], id="a clock with 64 ticks per second"),
+        pytest.param([index / FPS + index // 10 * 0.02 for index in range(NUM_FRAMES)], id="short stalls"),
+    ],
+)
+def test_uneven_timestamps_are_no_joins_even_if_some_gaps_fall_on_keyframes(tmp_path, times, keyframe_interval):
+    assert_keeps_its_times(write_timed(tmp_path / "a.mp4", times, keyframe_interval=keyframe_interval), times)
+
+
+def test_tiny_gaps_between_keyframes_are_no_joins(tmp_path):
+    times = [index / FPS + index // 10 * 0.0005 for index in range(NUM_FRAMES)]
+    assert_keeps_its_times(write_timed(tmp_path / "a.mp4", times), times)
 
 
 @pytest.mark.parametrize(
@@ -62,11 +81,7 @@ def test_gaps_remain_joins_after_encoding_again(tmp_path):
 )
 def test_other_timing_keeps_its_mean_rate(tmp_path, steps):
     times = np.cumsum([0, *np.resize(steps, NUM_FRAMES - 1)]) / FPS
-    path = write_timed(tmp_path / "a.mp4", times)
-    fps, _, condition = read(path)
-    with av.open(str(path)) as container:
-        assert fps == float(container.streams.video[0].average_rate) != FPS
-    assert (condition.is_joined, condition.seconds) == (False, pytest.approx(times[-1], abs=1e-4))
+    assert_keeps_its_times(write_timed(tmp_path / "a.mp4", times), times)
 
 
 @pytest.mark.parametrize("skipped", [0, 1])
