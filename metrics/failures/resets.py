@@ -202,7 +202,7 @@ class _ResetSearch:
         for end in np.flatnonzero(drops >= self.scale.min_drop).tolist():
             start = end - self.return_frames + 1
             peak = start + int(self.speed[start : end + 1].argmax())  # the fastest frame of the return
-            is_return = drops[end] >= FULL_DROP or self._is_partial_return(start, end)
+            is_return = drops[end] >= FULL_DROP or self._is_partial_return(start, peak, end)
             if is_return and self._is_visible(start, peak) and self._is_sudden(start, peak):
                 yield _Return(peak, float(drops[end]))
 
@@ -246,14 +246,23 @@ class _ResetSearch:
         drops: Array = (earlier_distance - self.distance) / np.maximum(earlier_distance, self.scale.min_departure)
         return drops
 
-    def _is_partial_return(self, start: int, end: int) -> bool:
+    def _is_partial_return(self, start: int, peak: int, end: int) -> bool:
         """Return whether an incomplete drop from `start` to `end` is more than a chance resemblance to the opening."""
         # Skip the first `RETURN_SECONDS` of the video, which are always close to the opening.
         earlier_distances = self.distance[self.return_frames : start]
-        closer_fraction = np.mean(earlier_distances < self.distance[end])
+        is_closer = earlier_distances < self.distance[end]
+        # Before a jump, also skip a calm opening. A gradual return may be an object that leaves a calm scene again.
+        if self._is_single_jump(start, peak):
+            is_closer = is_closer[is_closer.argmin() :]
         pixels_while_away = self.pixel_distance[self._select_absence(start)].min()
         pixel_drop = (pixels_while_away - self.pixel_distance[end]) / max(pixels_while_away, MIN_PIXEL_DEPARTURE)
-        return bool(pixel_drop >= MIN_PIXEL_DROP and closer_fraction <= MAX_CLOSER_FRACTION)
+        return bool(pixel_drop >= MIN_PIXEL_DROP and is_closer.mean() <= MAX_CLOSER_FRACTION)
+
+    def _is_single_jump(self, start: int, peak: int) -> bool:
+        """Return whether the peak is much faster than every other picture of the absence and the return."""
+        speeds = self.speed[start - self.away_frames : peak + self.return_frames]
+        other_speeds = speeds[speeds != self.speed[peak]]  # A repeated frame has the speed of the one that it repeats.
+        return bool(self.speed[peak] >= ISOLATED_JUMP_RATIO * other_speeds.max(initial=0))
 
     def _is_visible(self, start: int, peak: int) -> bool:
         """Return whether a return is large enough to see, either as a jump at its peak or as a fade."""

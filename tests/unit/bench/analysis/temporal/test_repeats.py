@@ -90,6 +90,19 @@ def test_a_partial_reset_is_one_break_also_in_the_series_of_earlier_releases():
         assert (event.kind, event.label, event.frame) == ("loop", "reset", pytest.approx(81, abs=1))
 
 
+@pytest.mark.parametrize(
+    ("calm_frames", "return_frames", "alarms"),
+    [(10, 1, [("loop", 120)]), (60, 1, [("loop", 120)]), (60, 4, [])],
+    ids=["a jump after a short opening", "a jump after a long one", "an object leaves again"],
+)
+def test_a_calm_opening_hides_no_jump_back(calm_frames, return_frames, alarms):
+    opening, other = make_texture(0), make_texture(1)
+    widths = np.interp(np.arange(140), [calm_frames, calm_frames + 30, 119, 119 + return_frames], [0, 56, 56, 12])
+    frames = np.stack([np.where(np.arange(64)[:, None] < width, other, opening) for width in widths])
+    frames = frames - 10 + np.random.default_rng(0).integers(0, 13, frames.shape, np.uint8)
+    assert list_alarms(frames) == alarms
+
+
 @pytest.mark.parametrize(("returns", "labels"), [((), ["reset"]), ((78,), [])])
 def test_only_a_switch_to_the_first_prompt_excuses_a_reset(returns, labels):
     scores = score_chunks([make_partial_reset()], FPS)
