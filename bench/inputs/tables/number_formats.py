@@ -8,6 +8,7 @@ Example:
 """
 
 import re
+from collections.abc import Sequence
 from decimal import ROUND_HALF_UP, Decimal, localcontext
 
 GENERAL_DIGITS = 10
@@ -32,8 +33,18 @@ _TOKEN = re.compile(
 
 
 def format_number(value: float, code: str) -> str | None:
-    """Return a number in a format such as `0.0%`, or None if that is unsupported, like fractions and conditions."""
+    """Return a number in a format such as `0.0%`, or None if that is unsupported, like fractions and conditions.
+
+    Zero stays a number, even if the format shows a dash or nothing for it, as Excel's Comma Style does.
+    """
     sections = _SECTION_SEPARATOR.split(code)
+    if value:
+        return _apply_sections(value, sections)
+    texts = (_apply_sections(0, own) for own in (sections, sections[:1]))
+    return next((text for text in texts if text is None or "0" in text), "0")
+
+
+def _apply_sections(value: float, sections: Sequence[str]) -> str | None:
     position = 1 if value < 0 else 2 if value == 0 else 0
     has_own_section = position < len(sections) and sections[position] != "@"
     section = sections[position if has_own_section else 0]
