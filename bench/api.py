@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import wraps
 from pathlib import Path
@@ -18,6 +18,7 @@ from bench.api_arguments import (
     join_selection,
     path_to_str,
     split_names,
+    to_pairs,
     to_strings,
 )
 
@@ -336,6 +337,8 @@ def report(
     profile: str | Path = "",
     names: str = "",
     baseline: str = "",
+    pairs: Sequence[str] | Iterable[Sequence[str]] = (),
+    label: str = "",
     columns: str | Path | None = None,
     prompts: str | Path | Sequence[str] = "",
     accept_changes: bool = False,
@@ -353,7 +356,8 @@ def report(
         metrics: The metrics to show, in the same form.
         prompts: Limit every row to the prompts of a list or, with "shared", to those that all models have.
         by: Also write the main table with a block for each value of this tag, such as "subject" in "subject:animal".
-        tables_only: Write only the tables, delete nothing, and return the path of the main table.
+            Result files take their tags from the list `prompts`.
+        tables_only: Write only the tables, delete nothing, and return the path of the ablation or the main table.
         drift: Show drift in the results table under one definition, such as "start_end_15". With a metric, as in
             "imaging_quality:std_2s", add only that drift, beside the scores.
         scale: "vbench" normalizes the results table as VBench's totals do.
@@ -367,11 +371,15 @@ def report(
         plugins: The plugin files that define the runs' metrics. Defaults to files that you have loaded before.
         frames: Compare only this many frames from the start, using the stored series. If the frame rates differ,
             every video keeps the duration that these frames have at the highest rate. With several lengths, the
-            protocol's table and `paper-table.tex` get a block for each, and all other outputs describe the longest.
+            protocol's table and `paper-table.tex` get a block for each, and `by-length.tex` puts them side by side.
+            All other outputs describe the longest.
         seconds: The same in seconds, such as `[30, 60, 120]`. With `profile`, `{seconds}` in each path stands for the
             length.
         title: The heading of the page. Defaults to the name of the results folder.
         baseline: A model to test all others against, for `ablation.tex`. `comparisons.csv` then has only these pairs.
+        pairs: Instead of `baseline`, the pairs to test, such as `[("ours-a", "a"), ("ours-b", "b")]`. Each names a
+            model and then its baseline.
+        label: A name that is appended to each LaTeX label, as in `tab:ablation-NAME`.
         columns: A table with the column model, whose other columns are added to the main table and the ablation.
             The column cite has BibTeX keys.
         highlight: A model to emphasize in the tables and figures.
@@ -412,6 +420,8 @@ def report(
         all_videos=all_videos,
         title=title,
         baseline=baseline,
+        pairs=to_pairs(pairs),
+        label=label,
         columns=Path(columns) if columns else None,
         highlight=highlight,
         review_prompts=review_prompts,

@@ -55,6 +55,16 @@ def to_strings(values: Files) -> list[str]:
     return [item if isinstance(item, str) else str(item) for item in items]  # `str` gives an enum member's name.
 
 
+def to_pairs(pairs: Sequence[str] | Iterable[Sequence[str]]) -> tuple[tuple[str, str], ...]:
+    """Return the argument `pairs`, which has several pairs of names, or only one."""
+    names = [to_strings(item) for item in (pairs.items() if isinstance(pairs, Mapping) else pairs)]
+    if [len(item) for item in names] == [1, 1] and not isinstance(pairs, str):
+        names = [[*names[0], *names[1]]]
+    if any(len(pair) != 2 for pair in names):
+        raise ConfigError(f'pairs={pairs!r}: expected a model and its baseline in each pair, as in [("ours", "base")]')
+    return tuple((model, baseline) for model, baseline in names)
+
+
 def split_names(names: Names) -> list[str]:
     """Return the names of a list, or of one string in which commas separate them."""
     from bench._system.console import split_commas

@@ -81,13 +81,18 @@ class Results:
         """The models that are not compared, are not ranked or cannot win, with the reasons."""
         return self.find_exclusions(self._output) if self._known_exclusions is None else self._known_exclusions
 
-    def find_exclusions(self, output: Output, *, only_means: bool = False) -> tuple[Exclusion, ...]:
-        """Apply the rules of one kind of output. The gate looks only at the videos that both versions have."""
-        records = self.records
+    def find_exclusions(
+        self, output: Output, *, only_means: bool = False, without: Collection[str] = ()
+    ) -> tuple[Exclusion, ...]:
+        """Apply the rules of one kind of output to all methods but those in `without`.
+
+        The gate looks only at the videos that both versions have.
+        """
+        records = tuple(record for record in self.records if record.method not in without)
         if output is Output.GATE:
             counts = Counter((record.prompt_key, record.seed) for record in records)
             records = tuple(record for record in records if counts[record.prompt_key, record.seed] > 1)
-        pending = {method: self.count_pending(method) for method in self.info.methods}
+        pending = {method: self.count_pending(method) for method in self.info.methods if method not in without}
         return find_exclusions(
             Contest(records, self.sources, self.method_infos, pending), output, only_means=only_means
         )

@@ -19,6 +19,13 @@ from bench.cli.options import (
     plugin_option,
 )
 
+# Headings in `--help`.
+RESULT_FILES = "Result files without videos"
+VIDEOS = "Videos"
+TABLES = "Tables"
+PAGE = "Page and figures"
+STUDIES = "Blind studies"
+
 
 def _parse_numbers(
     kind: click.IntRange | click.FloatRange, context: click.Context, option: click.Parameter, text: str | None
@@ -35,6 +42,7 @@ def _parse_numbers(
         "report",
         "report results/scores",
         "report results/ablation --baseline base",
+        "report results/scores --pair ours-a base-a --pair ours-b base-b",
         "report results/ours results/baselines --out comparison",
         "report --profile vbench-long-quality eval/* --out tables",
         "report results/scores --metrics time_to_failure,scuts --highlight ours --filmstrip 'red balloon'",
@@ -48,20 +56,6 @@ def _parse_numbers(
     "folder to report on.",
 )
 @click.option(
-    "--profile",
-    default="",
-    metavar="NAME",
-    help="Build this protocol's table from result files alone. Each of RUNS is then a folder with one model's files, "
-    "and --import adds further models.",
-)
-@click.option(
-    "--names",
-    default="",
-    metavar="PATTERN",
-    help="With --profile: how the videos' file names identify prompts and samples, as in `score`. {model} splits the "
-    "files into models, and may also stand for a folder, as in '{model}/{prompt}-{seed}'. Default: detected.",
-)
-@click.option(
     "--methods",
     default="",
     metavar="A,B=TITLE",
@@ -71,33 +65,101 @@ def _parse_numbers(
     "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."
 )
 @click.option(
-    "--columns",
-    type=click.Path(path_type=Path),
-    metavar="FILE",
-    help="Add your own columns, such as parameters and FPS, to the main table and the ablation. FILE is a table with "
-    "the column model. A header with one ↑ or ↓ gets marks. The column cite has BibTeX keys.",
+    "--sort",
+    default="",
+    metavar="METRIC",
+    help="Order the rows by this metric or total. Default: the paper's order in Table 1, and otherwise the time to "
+    "failure.",
 )
-@click.option(
+@click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the tables and figures.")
+@grouped_option(
+    RESULT_FILES,
+    "--profile",
+    default="",
+    metavar="NAME",
+    help="Build this protocol's table from result files alone. Each of RUNS is then a folder with one model's files, "
+    "and --import adds further models.",
+)
+@grouped_option(
+    RESULT_FILES,
+    "--names",
+    default="",
+    metavar="PATTERN",
+    help="With --profile: how the videos' file names identify prompts and samples, as in `score`. {model} splits the "
+    "files into models, and may also stand for a folder, as in '{model}/{prompt}-{seed}'. Default: detected.",
+)
+@grouped_option(
+    VIDEOS,
     "--prompts",
     default="",
     metavar="LIST|shared",
     help="Limit every row to the prompts of this list or, with 'shared', to those that all models have. Default: all.",
 )
-@click.option(
-    "--by",
-    default="",
-    metavar="TAG",
-    help="Also write by-TAG.tex, the main table with a block for each value of a tag, such as subject in "
-    "subject:animal.",
+@grouped_option(
+    VIDEOS,
+    "--frames",
+    callback=partial(_parse_numbers, click.IntRange(min=2)),
+    metavar="N,...",
+    help="Compare only the first N frames of each video. The scores come from the stored series. With several "
+    "lengths, the protocol's table and paper-table.tex get a block for each, and by-length.tex puts them side by side.",
 )
-@click.option(
+@grouped_option(
+    VIDEOS,
+    "--seconds",
+    callback=partial(_parse_numbers, click.FloatRange(min=0, min_open=True)),
+    metavar="S,...",
+    help="The same in seconds, such as 30,60,120. Use this instead of --frames if the frame rates differ. With "
+    "--profile, {seconds} in each path stands for the length, as in 'eval/{seconds}s/*'.",
+)
+@grouped_option(
+    VIDEOS,
+    "--all-runs",
+    is_flag=True,
+    help="Include the videos that are not shown, such as a sweep's earlier settings. Default: the latest settings.",
+)
+@grouped_option(
+    VIDEOS,
+    "--accept-changes",
+    is_flag=True,
+    help="Show the stored scores of videos that have changed since they were scored, and test models against each "
+    "other although a file that they share was edited between their runs. Nothing is recorded.",
+)
+@grouped_option(
+    TABLES,
     "--baseline",
     default="",
     metavar="MODEL",
     help="Write an ablation table: each other model's differences from this one, with intervals and significance. "
     "One correction covers the shown models and metrics.",
 )
-@click.option(
+@grouped_option(
+    TABLES,
+    "--pair",
+    "pairs",
+    nargs=2,
+    multiple=True,
+    metavar="MODEL BASELINE",
+    help="Instead of --baseline: test only this pair. Repeatable. The ablation table gets a block per baseline, and "
+    "one correction covers all pairs and shown metrics.",
+)
+@grouped_option(
+    TABLES,
+    "--by",
+    default="",
+    metavar="TAG",
+    help="Also write by-TAG.tex, the main table with a block for each value of a tag, such as subject in "
+    "subject:animal. Result files take their tags from the list of --prompts.",
+)
+@grouped_option(
+    TABLES,
+    "--columns",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Add your own columns, such as parameters and FPS, to the main table and the ablation. FILE is a table with "
+    "the column model. A header with one ↑ or ↓ gets marks. The column cite has BibTeX keys.",
+)
+@grouped_option(
+    TABLES,
     "--drift",
     default="",
     metavar="[METRIC:]NAME",
@@ -105,47 +167,44 @@ def _parse_numbers(
     "start_end_15, which compares the first and the last 15 % of the frames. With METRIC, add only its drift, beside "
     "the scores.",
 )
-@click.option(
-    "--scale", type=click.Choice(["vbench"]), callback=none_to_empty, help="Normalize scores as VBench's totals do."
+@grouped_option(
+    TABLES,
+    "--scale",
+    type=click.Choice(["vbench"]),
+    callback=none_to_empty,
+    help="Normalize scores as VBench's totals do.",
 )
-@click.option(
-    "--sort",
+@grouped_option(
+    TABLES,
+    "--label",
     default="",
-    metavar="METRIC",
-    help="Order the rows by this metric or total. Default: the paper's order in Table 1, and otherwise the time to "
-    "failure.",
+    metavar="NAME",
+    help="Append NAME to each LaTeX label, as in tab:ablation-NAME, so that a paper can include several reports.",
 )
-@click.option(
-    "--frames",
-    callback=partial(_parse_numbers, click.IntRange(min=2)),
-    metavar="N,...",
-    help="Compare only the first N frames of each video. The scores come from the stored series. With several "
-    "lengths, the protocol's table and paper-table.tex get a block for each.",
+@grouped_option(PAGE, "--title", default="", help="The heading of the page. Default: the name of the results folder.")
+@grouped_option(
+    PAGE,
+    "--filmstrip",
+    multiple=True,
+    metavar="PROMPT",
+    help="A prompt to show in filmstrip.pdf: its id, some of its words, or a video's file name. Repeat it for up to "
+    "four; over-time.pdf shows the first. Default: the first that most models have a video of.",
 )
-@click.option(
-    "--seconds",
-    callback=partial(_parse_numbers, click.FloatRange(min=0, min_open=True)),
+@grouped_option(
+    PAGE,
+    "--filmstrip-at",
+    callback=partial(_parse_numbers, click.FloatRange(min=0)),
     metavar="S,...",
-    help="The same in seconds, such as 30,60,120. Use this instead of --frames if the frame rates differ. With "
-    "--profile, {seconds} in each path stands for the length, as in 'eval/{seconds}s/*'.",
+    help="The seconds at which filmstrip.pdf shows frames, such as 0,10,30,60. Default: evenly spread.",
 )
-@click.option(
-    "--all-runs",
-    is_flag=True,
-    help="Include the videos that are not shown, such as a sweep's earlier settings. Default: the latest settings.",
-)
-@click.option(
-    "--accept-changes",
-    is_flag=True,
-    help="Show the stored scores of videos that have changed since they were scored, and test models against each "
-    "other although a file that they share was edited between their runs. Nothing is recorded.",
-)
-@click.option(
+@grouped_option(
+    PAGE,
     "--all-videos",
     is_flag=True,
     help="Preview every video. Default: at most 24 per model, and fewer if the videos are long.",
 )
-@click.option(
+@grouped_option(
+    STUDIES,
     "--review-prompts",
     type=click.IntRange(min=0),
     default=0,
@@ -153,28 +212,14 @@ def _parse_numbers(
     help="Write blind-review.zip and blind-comparison.zip, with the videos of N random prompts, for other people to "
     "judge. Without it, only the report's page offers these studies.",
 )
-@click.option(
+@grouped_option(
+    STUDIES,
     "--question",
     "questions",
     multiple=True,
     metavar="TEXT",
     help="A question that the blind comparison asks about each pair, such as 'Visual quality'. Repeat it for up to "
     "five. With --highlight, only the pairs that include that model are shown. Default: which video is better.",
-)
-@click.option("--title", default="", help="The heading of the page. Default: the name of the results folder.")
-@click.option("--highlight", default="", metavar="MODEL", help="A model to emphasize in the tables and figures.")
-@click.option(
-    "--filmstrip",
-    multiple=True,
-    metavar="PROMPT",
-    help="A prompt to show in filmstrip.pdf: its id, some of its words, or a video's file name. Repeat it for up to "
-    "four; over-time.pdf shows the first. Default: the first that most models have a video of.",
-)
-@click.option(
-    "--filmstrip-at",
-    callback=partial(_parse_numbers, click.FloatRange(min=0)),
-    metavar="S,...",
-    help="The seconds at which filmstrip.pdf shows frames, such as 0,10,30,60. Default: evenly spread.",
 )
 @grouped_option(
     OUTPUT,
@@ -241,8 +286,7 @@ def report(
 
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
             page = write_result_file_report(profile, runs, out, options, names, progress)
-        names_files = progress.has_summary and not options.tables_only
-        print_output(format_paths(str(page), list_report_files(page.parent) if names_files else (), None, screen))
+        print_output(format_paths(str(page), progress.recommended, None, screen))
         return
     with open_runs(runs, out) as stores:
         with closing(TerminalProgress(screen, quiet=quiet)) as progress:
@@ -254,7 +298,6 @@ def report(
             hint = f". Pass --report {quote_argument(str(folder))} when you import their answers" if folder else ""
             sized = [f"{name} ({(page.parent / name).stat().st_size / 1e6:,.1f} MB)" for name in archives]
             log_message(f"note: send reviewers only {join_words(sized, 'or')} from the report's folder{hint}")
-        files = {*written}.difference(progress.empty_curves) if progress.has_summary else set()
-        print_output(format_paths(str(address), files, options.bundle, screen))
+        print_output(format_paths(str(address), progress.recommended, options.bundle, screen))
         for store in stores:
             store.raise_if_corrupt()  # The report lists corrupt files, and the exit code must show them too.

@@ -1,11 +1,12 @@
 """Choose the few files of a report that a paper needs."""
 
+import re
 from collections.abc import Collection
 
 import pandas as pd
 
 from bench.analysis.protocols.published_table_1 import TABLE_1
-from bench.report_content.sections.report import MainTable, Report
+from bench.report_content.sections.report import Categories, MainTable, Report
 from bench.reporting.figures.model_curves import group_curves, list_means
 
 TABLE_1_FILE, PROTOCOL_FILE, PAPER_TABLE_FILE = "table1.tex", "protocol.tex", "paper-table.tex"
@@ -13,10 +14,15 @@ TABLE_1_FILE, PROTOCOL_FILE, PAPER_TABLE_FILE = "table1.tex", "protocol.tex", "p
 CATEGORY_PREFIX = "by-"
 """The start of the names of the files of `--by`."""
 
+MAX_TAG_LENGTH = 40
+"""A file name has at most this many characters of the tag."""
+
+ABLATION_FILE, LENGTH_FILE = "ablation.tex", "by-length.tex"
+
 USER_STUDY_FILE = "user-study.tex"
 
 PAPER_FILES = {
-    "ablation.tex": "the ablation table, with the differences from the baseline",
+    ABLATION_FILE: "the ablation table, with the differences from the baseline",
     TABLE_1_FILE: "Table 1, with the paper's three metrics",
     PROTOCOL_FILE: "the protocol's table with your results",
     USER_STUDY_FILE: "the user study, with the share of the answers that prefer each model",
@@ -53,8 +59,36 @@ def name_main_table(report: Report) -> str:
     return files.get(report.main_table, PAPER_TABLE_FILE)
 
 
-def list_paper_files(files: Collection[str]) -> dict[str, str]:
-    """Return the descriptions of at most five of a report's files and of the table of `--by`, by name.
+def name_category_table(report: Report, categories: Categories) -> str:
+    """Return the stem of the files of `--by`, which is also their LaTeX label."""
+    tag = re.sub(r"[^\w-]", "_", categories.tag)[:MAX_TAG_LENGTH]
+    is_taken = bool(report.lengths) and f"{CATEGORY_PREFIX}{tag}.tex".casefold() == LENGTH_FILE
+    return f"{CATEGORY_PREFIX}tag-{tag}" if is_taken else CATEGORY_PREFIX + tag
+
+
+def list_requested_tables(report: Report) -> dict[str, str]:
+    """Return the descriptions of the tables that only an option adds, by file name."""
+    tables = {ABLATION_FILE: PAPER_FILES[ABLATION_FILE]} if report.ablation is not None else {}
+    if report.lengths:
+        tables[LENGTH_FILE] = "the table with the lengths side by side"
+    if report.categories is not None:
+        name = name_category_table(report, report.categories)
+        tables[f"{name}.tex"] = "the main table, with a block for each category"
+    return tables
+
+
+def recommend_files(report: Report, files: Collection[str], requested: Collection[str] = ()) -> dict[str, str]:
+    """Return the descriptions of those of a report's files that a paper needs, starting with the requested tables.
+
+    The main table is always among them, and so are the figures in `requested`.
+    """
+    main = name_main_table(report)
+    unsuitable = {PROTOCOL_FILE} - {main} if report.has_column_order else set()  # It may lack the chosen columns.
+    return list_requested_tables(report) | list_paper_files({*files} - unsuitable, {main, *requested})
+
+
+def list_paper_files(files: Collection[str], kept: Collection[str] = ()) -> dict[str, str]:
+    """Return the descriptions of about five of a report's files, by name. Those in `kept` are never dropped.
 
     Example:
         >>> [*list_paper_files(["figures/curve-mawe.pdf", "figures/window-mawe.pdf", "paper-table.tex", "videos.csv"])]
@@ -62,15 +96,14 @@ def list_paper_files(files: Collection[str]) -> dict[str, str]:
     """
     chosen = {name: text for name, text in PAPER_FILES.items() if name in files}
     for name in OPTIONAL_FILES:
-        if len(chosen) > MAX_FILES:
+        if len(chosen) > MAX_FILES and name not in kept:
             chosen.pop(name, None)
     table_1_curves = [name for metric in TABLE_1 if (name := f"figures/window-{metric}.pdf") in files]
     for name in (*table_1_curves, *sorted(files)):
         is_curve = name.startswith(CURVE_PREFIXES) and name.endswith(".pdf")
         if is_curve and name not in PAPER_FILES and len(chosen) < MAX_FILES:
             chosen[name] = "scores over time"
-    by_tag = [name for name in files if name.startswith(CATEGORY_PREFIX) and name.endswith(".tex")]
-    return chosen | dict.fromkeys(by_tag, "the main table, with a block for each category")
+    return chosen
 
 
 def list_empty_curves(report: Report, windows: pd.DataFrame) -> list[str]:

@@ -18,8 +18,8 @@ class ReportProgress:
     def show_step(self, name: str, done: int = 0, total: int = 0) -> None:
         """Receive the name of the files that are being written and, if `total` is not 0, how many are finished."""
 
-    def show_empty_curves(self, files: Collection[str]) -> None:
-        """Receive the names of the figures whose values are all zero, which must not be recommended."""
+    def show_paper_files(self, files: Collection[str]) -> None:
+        """Receive the names of the files that a paper needs, starting with the most important table."""
 
 
 SILENT = ReportProgress()

@@ -20,6 +20,7 @@ from bench.inputs.result_files.clip_drift import add_clip_drifts, with_drift_tab
 from bench.inputs.result_files.file_sources import SECONDS, find_file_sources
 from bench.inputs.result_files.model_advice import ModelAdvisor
 from bench.inputs.result_files.model_files import assign_models, load_files
+from bench.report_content.sections.categories import build_result_file_categories
 from bench.report_content.sections.drift_column import find_drift_metric
 from bench.report_content.sections.prompt_filter import advise_on_shared_prompts, select_prompts
 from bench.report_content.sections.protocol_results.values import get_import_scale
@@ -40,12 +41,18 @@ from bench.reporting.folder import ReportFolder, lock_report_folder
 from bench.reporting.html.page import render_protocol_page
 from bench.reporting.interchange import data_files
 from bench.reporting.interchange.csv_text import format_csv
-from bench.reporting.paper_files import PROTOCOL_FILE
+from bench.reporting.paper_files import PROTOCOL_FILE, name_category_table, recommend_files
 from bench.reporting.progress_events import SILENT, ReportProgress
-from bench.reporting.tables.ablation_table import build_ablation_table
+from bench.reporting.tables.category_table import tabulate_categories
 from bench.reporting.tables.display import arrange_for_figures
 from bench.reporting.tables.protocol_table import build_paper_protocol_table, tabulate_protocol
-from bench.reporting.write import complete_report, format_table_files, log_rejected_characters
+from bench.reporting.write import (
+    complete_report,
+    finish_without_page,
+    format_requested_tables,
+    format_table_files,
+    log_rejected_characters,
+)
 
 SUPPORTED_OPTIONS = (
     "imports",
@@ -57,6 +64,9 @@ SUPPORTED_OPTIONS = (
     "drift",
     "highlight",
     "baseline",
+    "pairs",
+    "label",
+    "by",
     "title",
     "plugins",
     "tables_only",
@@ -123,7 +133,8 @@ def write_result_file_report(
             f"--profile {profile.name}: the selected models and metrics have no value in its table. Remove --methods "
             f"and --metrics, or select among its columns: {', '.join(profile.table['columns'])}"
         )
-    report = complete_report(report, options, seconds=list(by_length)[-1])
+    categories = build_result_file_categories(by_length, options)
+    report = complete_report(report, options, categories=categories, seconds=list(by_length)[-1])
 
     for samples in merge_by_length({length: [_describe_samples(own)] for length, own in by_length.items()}):
         log_message(f"note: {samples}")
@@ -142,7 +153,10 @@ def write_result_file_report(
             folder.write_text(name, text)
         finish = folder.keep_stale_files if options.tables_only else folder.remove_stale_files
         finish({"has_imports": True})
-    return folder.path / (PROTOCOL_FILE if options.tables_only else "index.html")
+    if options.tables_only:
+        return finish_without_page(report, folder.path, progress)
+    progress.show_paper_files(recommend_files(report, folder.written))
+    return folder.path / "index.html"
 
 
 def _check_options(profile_name: str, folders: Sequence[str], options: ReportOptions) -> None:
@@ -190,13 +204,13 @@ def _list_arguments(
     values.append(("--seconds", ",".join(f"{length:g}" for length in lengths)))
     values += [("--metrics", options.metrics), ("--sort", options.sort), ("--title", options.title)]
     values += [("--baseline", options.baseline), ("--drift", options.drift), ("--highlight", options.highlight)]
-    values.append(("--columns", str(options.columns or "")))
+    values += [("--columns", str(options.columns or "")), ("--by", options.by), ("--label", options.label)]
     values.append(("--prompts", options.prompts if isinstance(options.prompts, str) else ""))
     arguments = ["--profile", profile_name, *folders]
     for option, value in values:
         if value:
             arguments += [option, value]
-    return arguments
+    return [*arguments, *(word for pair in options.pairs for word in ("--pair", *pair))]
 
 
 def _check_columns(protocol: Protocol, sources: Sources) -> None:
@@ -235,11 +249,14 @@ def _draw_curves(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
 def _format_tables(report: Report) -> dict[str, str]:
     texts = {
         **format_table_files(build_paper_protocol_table(report), report),
-        **(format_table_files(build_ablation_table(report), report) if report.ablation else {}),
+        **format_requested_tables(report),
         "protocol.csv": format_csv(tabulate_protocol(report)),
         "scores.csv": format_csv(data_files.tabulate_mean_scores(report)),
         "comparisons.csv": format_csv(data_files.tabulate_comparisons(report)),
     }
+    if report.categories is not None:
+        name = name_category_table(report, report.categories)
+        texts[f"{name}.csv"] = format_csv(tabulate_categories(report, report.categories))
     if report.clip_curves is not None:
         texts[CURVES_FILE] = format_csv(report.clip_curves.points)
         texts[PROTOCOL_FILE] += format_caption_comment(

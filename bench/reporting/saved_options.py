@@ -25,6 +25,7 @@ ADDED_FILE_OPTIONS = (
     "export",
     "filmstrip",
     "filmstrip_at",
+    "pairs",
     "questions",
     "review_prompts",
     "xlsx",
@@ -49,6 +50,8 @@ def encode_table_options(options: ReportOptions, folder: Path) -> dict[str, obje
     """Like `encode_options`, after `--tables-only`. The folder keeps its other files, and so their options."""
     earlier = read_saved_options(folder)
     kept = {name: getattr(earlier, name) for name in ADDED_FILE_OPTIONS if not getattr(options, name)}
+    if options.baseline or options.pairs:  # Either option replaces the earlier ablation.
+        kept |= {"baseline": options.baseline, "pairs": options.pairs}
     if earlier.questions and not options.questions:  # The highlighted model selects the study's pairs.
         kept["highlight"] = earlier.highlight
     return encode_options(replace(options, tables_only=False, **kept))

@@ -29,12 +29,13 @@ from bench.report_content.sections.preview_selection import limit_previews, samp
 from bench.report_content.sections.prompt_filter import advise_on_shared_prompts
 from bench.report_content.sections.protocol_results.clip_curves import build_clip_curves
 from bench.report_content.sections.report import Categories, MainTable, Report
-from bench.report_content.sections.report_options import ReportOptions, select_frames
+from bench.report_content.sections.report_options import ReportOptions, parse_label, select_frames
 from bench.report_content.sections.timelines import summarize_time_windows
 from bench.report_content.sentences.unfinished import advise_on_finishing
+from bench.reporting.figure_captions import write_figure_captions, write_window_captions
 from bench.reporting.figures.contact_sheets import draw_sheets
 from bench.reporting.figures.curves_caption import format_caption_comment, write_over_time_caption
-from bench.reporting.figures.filmstrip import choose_filmstrip_videos, draw_filmstrip
+from bench.reporting.figures.filmstrip import FILMSTRIP_FILE, choose_filmstrip_videos, draw_filmstrip
 from bench.reporting.figures.frames_over_time import (
     OVER_TIME_FILE,
     VideoCurves,
@@ -63,11 +64,14 @@ from bench.reporting.interchange import bundle, data_files, parquet, vbench_file
 from bench.reporting.interchange.blind_archives import write_blind_archives
 from bench.reporting.interchange.csv_text import format_csv
 from bench.reporting.paper_files import (
+    ABLATION_FILE,
     PROTOCOL_FILE,
     TABLE_1_FILE,
     list_empty_curves,
-    list_paper_files,
+    list_requested_tables,
+    name_category_table,
     name_main_table,
+    recommend_files,
 )
 from bench.reporting.progress_events import ReportProgress
 from bench.reporting.renderers.latex import to_latex
@@ -75,7 +79,7 @@ from bench.reporting.renderers.markdown import to_markdown
 from bench.reporting.renderers.tex_characters import find_rejected_characters
 from bench.reporting.saved_options import encode_options, encode_table_options
 from bench.reporting.tables.ablation_table import build_ablation_table
-from bench.reporting.tables.category_table import build_category_tables, name_category_table, tabulate_categories
+from bench.reporting.tables.category_table import build_category_tables, tabulate_categories
 from bench.reporting.tables.citations import add_citations
 from bench.reporting.tables.cost_tables import build_cost_tables
 from bench.reporting.tables.display import (
@@ -84,6 +88,7 @@ from bench.reporting.tables.display import (
     label_toy_models,
     select_scored_columns,
 )
+from bench.reporting.tables.length_table import build_length_table
 from bench.reporting.tables.mean_scores import build_appendix_table, select_stability_columns
 from bench.reporting.tables.over_time import build_first_seconds_tables, format_drift_markdown
 from bench.reporting.tables.own_column_cells import add_own_fields, load_own_columns
@@ -100,6 +105,9 @@ from bench.store.inspection.hidden_videos import describe_hidden_videos
 from bench.store.records import Record
 
 SUMMARY_FILE = "table1.txt"
+
+Strips = Sequence[Sequence[Record]]
+"""The videos of each prompt of the filmstrip."""
 
 
 def write_report_files(
@@ -144,10 +152,10 @@ def write_report_files(
 
             # 3. Write the tables, the figures and the previews.
             progress.show_step("tables")
-            _write_paper_tables(for_paper, curves, options, folder)
+            _write_paper_tables(for_paper, strips, curves, options, folder)
             if options.tables_only:
                 _finish_with_tables(report, loaded, options, folder)
-                return path / name_main_table(report)
+                return finish_without_page(report, path, progress)
             tables = build_data_tables(report, loaded)
             _write_data_files(report, tables, options, folder)
             with explain_missing_glyphs(row.title for row in report.rows):
@@ -161,8 +169,9 @@ def write_report_files(
             # 4. Write the page, which links to all of them.
             for_page = arrange_for_display(report)
             empty_curves = list_empty_curves(report, tables[TIME_WINDOWS_FILE])
-            progress.show_empty_curves(empty_curves)
-            paper_files = list_paper_files({*folder.written}.difference(empty_curves))
+            requested = [FILMSTRIP_FILE] if options.filmstrip or options.filmstrip_at else []
+            paper_files = recommend_files(report, {*folder.written}.difference(empty_curves), requested)
+            progress.show_paper_files(paper_files)
 
             def render(shown: Report, video_links: Mapping[str, str]) -> str:
                 return render_page(
@@ -176,9 +185,15 @@ def write_report_files(
                 for_page = replace(for_page, review=bundle.anonymize_summary(for_page.review, sources))
             with muted_messages():  # The first page has logged the same messages.
                 page = None if options.compact else render(replace(for_page, own_columns=()), video_links={})
-                texts = _build_shared_texts(for_paper, curves) if options.columns else {}
+                texts = _build_shared_texts(for_paper, strips, curves) if options.columns else {}
             bundle.write_bundle(sources, folder, tables, page, options.bundle, texts)
     return path / "index.html"
+
+
+def finish_without_page(report: Report, folder: Path, progress: ReportProgress) -> Path:
+    """Announce the tables that the options ask for, and return the path of the table with which the report opens."""
+    progress.show_paper_files([*list_requested_tables(report)] or [name_main_table(report)])
+    return folder / (name_main_table(report) if report.ablation is None else ABLATION_FILE)
 
 
 def complete_report(
@@ -199,6 +214,7 @@ def complete_report(
     report = replace(
         load_own_columns(report, options.columns),
         title=options.title,
+        label=parse_label(options.label),
         highlight=find_highlighted_model(report, options.highlight),
         questions=parse_questions(options.questions),
         categories=categories,
@@ -277,10 +293,10 @@ def _write_videos(
 
 
 def _write_paper_tables(
-    report: Report, curves: VideoCurves | None, options: ReportOptions, folder: ReportFolder
+    report: Report, strips: Strips, curves: VideoCurves | None, options: ReportOptions, folder: ReportFolder
 ) -> None:
     """Write the tables as Markdown and LaTeX, and any export in VBench's format."""
-    texts = _build_captioned_files(report, curves)
+    texts = _build_captioned_files(report, strips, curves)
     if options.export:
         texts |= vbench_files.build_vbench_files(report.with_whole_videos)
     for name, text in texts.items():
@@ -325,9 +341,11 @@ def _write_workbook(tables: Mapping[str, pd.DataFrame], folder: ReportFolder) ->
         workbook.write_workbook(tables, temporary)
 
 
-def _build_captioned_files(report: Report, video_curves: VideoCurves | None) -> dict[str, str]:
+def _build_captioned_files(report: Report, strips: Strips, video_curves: VideoCurves | None) -> dict[str, str]:
     """Return `build_text_files`, with the captions of the figures in comments below their tables."""
     texts = build_text_files(report)
+    texts[name_main_table(report)] += write_figure_captions(arrange_for_figures(report), strips)
+    texts["scores.tex"] += write_window_captions(arrange_for_figures(report))
     if video_curves is not None:
         caption = write_over_time_caption(arrange_for_figures(report), video_curves)
         texts[name_main_table(report)] += format_caption_comment(caption, OVER_TIME_FILE)
@@ -339,10 +357,13 @@ def _build_captioned_files(report: Report, video_curves: VideoCurves | None) -> 
     return texts
 
 
-def _build_shared_texts(report: Report, video_curves: VideoCurves | None) -> dict[str, str]:
+def _build_shared_texts(report: Report, strips: Strips, video_curves: VideoCurves | None) -> dict[str, str]:
     """Return the tables for a bundle, which omits the user's own columns and citations."""
     shared = replace(report, own_columns=(), citations={})
-    return {SUMMARY_FILE: format_summary(add_series_errors(shared)), **_build_captioned_files(shared, video_curves)}
+    return {
+        SUMMARY_FILE: format_summary(add_series_errors(shared)),
+        **_build_captioned_files(shared, strips, video_curves),
+    }
 
 
 def log_rejected_characters(texts: Mapping[str, str]) -> None:
@@ -378,7 +399,7 @@ def _build_short_tables(report: Report) -> dict[str, pd.DataFrame]:
     if report.protocol is not None:
         tables["protocol.csv"] = tabulate_protocol(report)
     if report.categories is not None:
-        tables[f"{name_category_table(report.categories)}.csv"] = tabulate_categories(report, report.categories)
+        tables[f"{name_category_table(report, report.categories)}.csv"] = tabulate_categories(report, report.categories)
     return tables
 
 
@@ -423,19 +444,28 @@ def build_text_files(report: Report) -> dict[str, str]:
     }
     if report.main_table is MainTable.TABLE_1:
         texts |= format_table_files(build_paper_table_1(report), report)
-    if report.ablation is not None:
-        texts |= format_table_files(build_ablation_table(label_toy_models(report)), report)
+    texts |= format_requested_tables(report)
     if report.protocol is not None:
         texts |= format_table_files(build_paper_protocol_table(report), report)
-    if report.categories is not None:
-        whole, parts = build_category_tables(report, report.categories)
-        texts |= format_table_files(whole, report, latex_parts=parts)
     if report.stability:
         stability = build_appendix_table(report, select_stability_columns(report.columns), "stability")
         texts["stability.tex"] = _format_latex([stability, *build_review_tables(report, "stability-review")], report)
     if costs := build_cost_tables(report):
         texts["costs.tex"] = _format_latex(costs, report)
     return texts | build_user_study_files(report)
+
+
+def format_requested_tables(report: Report) -> dict[str, str]:
+    """Return the ablation and the tables by length and by category, as far as the report has them, by file name."""
+    texts = {}
+    if report.ablation is not None:
+        texts |= format_table_files(build_ablation_table(label_toy_models(report)), report)
+    if report.lengths:
+        texts |= format_table_files(build_length_table(report), report)
+    if report.categories is not None:
+        whole, parts = build_category_tables(report, report.categories)
+        texts |= format_table_files(whole, report, latex_parts=parts)
+    return texts
 
 
 def build_user_study_files(report: Report) -> dict[str, str]:
@@ -454,7 +484,7 @@ def format_table_files(table: Table, report: Report, latex_parts: Sequence[Table
 
 
 def _format_latex(tables: Sequence[Table], report: Report) -> str:
-    return to_latex([add_citations(_add_highlight(table, report), report) for table in tables])
+    return to_latex([add_citations(_add_highlight(table, report), report) for table in tables], report.label)
 
 
 def _add_highlight(table: Table, report: Report) -> Table:

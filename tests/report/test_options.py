@@ -14,6 +14,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting.saved_options import read_saved_options
 from bench.store.report_list import FILE_LIST
+from metrics.vbench.dimensions import QUALITY
 from tests.conftest import REPOSITORY
 from tests.support.curve_runs import make_video
 from tests.support.protocol_runs import import_long_results, write_unscored_run
@@ -117,6 +118,7 @@ def test_a_stored_filmstrip_prompt_without_a_list_is_read(tmp_path, stored, prom
         ({"prompts": "1"}, "Write them into a file"),
         ({"tables_only": True, "bundle": "a.zip"}, "Omit one"),
         ({"filmstrip": [*"abcde"]}, "at most 4"),
+        ({"label": "a}b"}, "only ASCII letters"),
         ({"filmstrip_at": [0, -1]}, "--filmstrip-at -1"),
         ({"filmstrip_at": "0,nan"}, "--filmstrip-at nan"),
     ],
@@ -139,3 +141,30 @@ def test_the_main_table_has_an_imported_column_that_metrics_names(has_table_1):
     assert table.name == ("table1.tex" if has_table_1 else "paper-table.tex")
     for path in {table, *table.parent.glob("protocol.tex")}:
         assert re.search(r"(?s)Flicker.*& (0\.8[78]|87\.50)", path.read_text(encoding="utf-8")), path
+
+
+@pytest.mark.usefixtures("workdir")
+@pytest.mark.parametrize(
+    ("metrics", "name", "titles"),
+    [
+        ("mawe,clip,imaging_quality", "paper-table.tex", ["MAWE", "CLIP", "Imaging", "& 65.95"]),
+        ("mawe,scuts,clip,imaging_quality", "table1.tex", ["MAWE", "SCuts", "CLIP", "Imaging", "& 65.95"]),
+        ("mawe,scuts,clip,quality", "protocol.tex", ["MAWE", "SCuts", "CLIP", "Quality"]),
+    ],
+)
+def test_the_recommended_table_has_every_column_that_metrics_names(run_command, metrics, name, titles):
+    videos = [make_video(name, source=f"/{name}/0-0.mp4" * (name == "b"), num_frames=40) for name in "ab"]
+    import_long_results(save_run(Path("run"), videos), "b", {dimension: [0.659483] for dimension in QUALITY})
+    table = Path(run_command(f"report run --metrics {metrics} --tables-only").out.split()[-1])
+    assert table.name == name
+    body = "".join(re.findall(r"(?s)toprule.*?bottomrule", table.read_text(encoding="utf-8")))
+    assert [title for title in titles if title not in body] == []
+
+
+@pytest.mark.usefixtures("workdir")
+def test_pairs_replace_the_saved_baseline(run_command):
+    write_tagged_run()
+    assert run_command("report run --baseline a --tables-only").out.endswith("ablation.tex\n")
+    run_command("report run --pair a b --label x --tables-only")
+    saved = read_saved_options(Path("run/report"))
+    assert (saved.baseline, saved.pairs, saved.label) == ("", (("a", "b"),), "x")

@@ -10,7 +10,7 @@ Columns (NaN where undefined):
 - exact: whether all sign flips were enumerated.
 - p_adjusted: the corrected p-value that decides significance, and with which the interval agrees.
 - correction: "Holm" over the pairs of models on one column or, for two models, "Westfall-Young" over their metrics.
-  In an ablation, "Westfall-Young" covers all models and metrics.
+  In an ablation, "Westfall-Young" covers all pairs and metrics.
 - family_size: the number of tests that the correction covers. For two models, it includes the metrics that only
   `compare` shows.
 - equivalent_tests: the size of the Bonferroni family from which the number of prompts needed is estimated.
@@ -99,7 +99,7 @@ def compare_pairs(
         family = [pair_scores(scores, by_name[row.metric], old_and_new, durations) for row in tested]
         if derive_scores is not None:
             family += derive_scores(old_and_new)
-        joint = _test_jointly([(first, paired) for paired in family], second, prompt_codes(scores))
+        joint = _test_jointly([((first, second), paired) for paired in family], prompt_codes(scores))
         joint_rows = {row.metric: row for row in joint}
         rows = [joint_rows[row.metric] if row.test.n else row for row in rows]
     return _tabulate(rows)
@@ -119,20 +119,18 @@ def compare_values(values: Mapping[str, Mapping[tuple[str, str], Array]], prompt
     return _tabulate(rows)
 
 
-def compare_with_baseline(
-    family: Sequence[tuple[str, PairedScores]], baseline: str, prompts: Sequence[int]
-) -> pd.DataFrame:
-    """Test models against a baseline, with one Westfall-Young correction over all models and metrics.
+def compare_named_pairs(family: Sequence[tuple[tuple[str, str], PairedScores]], prompts: Sequence[int]) -> pd.DataFrame:
+    """Test models against their baselines, with one Westfall-Young correction over all pairs and metrics.
 
     The further column `is_range` is true where `low` and `high` are the uncorrected range of `bound_interval`.
 
     Args:
-        family: A method and its scores for each test. The old scores are the baseline's.
-        baseline: The method of the baseline, which is `second` in every row.
+        family: The methods of a model and of its baseline, and their scores, for each test. The baseline has the old
+            scores, and is `second` in the result.
         prompts: [videos] The prompt of each pair of videos.
     """
-    tested = [(method, paired) for method, paired in family if paired.num_pairs]
-    rows = _test_jointly(tested, baseline, prompts) if tested else []
+    tested = [(pair, paired) for pair, paired in family if paired.num_pairs]
+    rows = _test_jointly(tested, prompts) if tested else []
     bounded = [
         row._replace(test=bound_interval(row.test, paired, prompts))
         for row, (_, paired) in zip(rows, tested, strict=True)
@@ -177,13 +175,13 @@ def _test_pairs(
     ]
 
 
-def _test_jointly(family: Sequence[tuple[str, PairedScores]], second: str, prompts: Sequence[int]) -> list[_Row]:
-    """Test the scores of some methods against those of the method `second`, as one Westfall-Young family."""
+def _test_jointly(family: Sequence[tuple[tuple[str, str], PairedScores]], prompts: Sequence[int]) -> list[_Row]:
+    """Test the scores of some pairs of methods as one Westfall-Young family."""
     joint = run_joint_test([paired for _, paired in family], prompts)
     family_size = sum(test.n > 0 for test, _ in joint)
     return [
         _Row(paired.metric.name, first, second, test, WESTFALL_YOUNG, family_size, equivalent_tests)
-        for (first, paired), (test, equivalent_tests) in zip(family, joint, strict=True)
+        for ((first, second), paired), (test, equivalent_tests) in zip(family, joint, strict=True)
     ]
 
 

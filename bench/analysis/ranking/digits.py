@@ -30,6 +30,8 @@ from bench.analysis.stats.intervals import DECIBELS
 from bench.analysis.temporal.derived_scores import DYNAMIC_DEGREE_LONG
 from bench.analysis.temporal.windows import VBENCH, column_metric, column_reading
 from bench.analysis.titles import CARDS
+from bench.inputs.result_files.imports import is_imported_column
+from bench.inputs.result_files.reader import get_video_scale
 from metrics.api import MetricInfo
 from metrics.reference.fidelity import IDENTICAL_PSNR
 
@@ -53,6 +55,8 @@ def get_usual_decimals(column: MetricInfo) -> int:
     metric = column_metric(column.name)
     if column.is_built_in and metric in CARDS and CARDS[metric].decimals:
         return CARDS[metric].decimals
+    if is_imported_column(column) and get_video_scale(metric) > 1:  # Such as the imaging quality, from 0 to 100
+        return 0
     is_derived_fraction = column_reading(column.name) == VBENCH or metric == DYNAMIC_DEGREE_LONG.name
     return FRACTION_DECIMALS if is_derived_fraction or column.unit in FRACTION_UNITS else 0
 
@@ -60,7 +64,7 @@ def get_usual_decimals(column: MetricInfo) -> int:
 def choose_decimals(column: MetricInfo, means: Iterable[float | None]) -> int:
     """Return the usual decimals of a column or, for a user's metric, at least those that tell the means apart."""
     usual = get_usual_decimals(column)
-    return usual if column.is_built_in else max(usual, count_decimals(means))
+    return usual if column.is_built_in or is_imported_column(column) else max(usual, count_decimals(means))
 
 
 def widen_decimals(decimals: int, pairs: Sequence[tuple[float, float]]) -> int:

@@ -52,11 +52,23 @@ class AblationBlock:
 
 
 @dataclass(frozen=True, eq=False)
-class Ablation:
-    """A baseline, the other models, and their paired tests, in which `second` is always the baseline."""
+class AblationGroup:
+    """A baseline and the models that are tested against it. All groups of an ablation have the same columns."""
 
     baseline: TableRow
     variants: tuple[TableRow, ...]
     columns: tuple[AblationColumn, ...]
-    comparisons: pd.DataFrame
     blocks: tuple[AblationBlock, ...]
+
+
+@dataclass(frozen=True, eq=False)
+class Ablation:
+    """A group for each baseline, and the paired tests of all groups, in which `second` is always a baseline."""
+
+    groups: tuple[AblationGroup, ...]
+    comparisons: pd.DataFrame
+
+    @property
+    def metrics(self) -> list[MetricInfo]:
+        """The description of each column."""
+        return [column.info for column in self.groups[0].columns]

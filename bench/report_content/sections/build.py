@@ -121,14 +121,29 @@ def build_short_report(
 
 
 def _choose_main_table(report: Report) -> MainTable:
-    if any(has_any_mean(report.rows, column) for column in find_table_1_columns(report.results, report.columns)):
+    """Return the first kind of table that applies to the results, and has the columns that the user chose."""
+    has_table_1 = any(has_any_mean(report.rows, own) for own in find_table_1_columns(report.results, report.columns))
+    if report.protocol is not None and _can_open_with_protocol(report):
+        table = report.protocol
+        is_only_implied = table.protocol.name != report.info.profile  # by imported scores
+        prefers_metrics = has_table_1 or (is_only_implied and bool(table.further_metrics))
+        if not prefers_metrics or _names_protocol_columns(report, table):
+            return MainTable.PROTOCOL
+    if has_table_1:
         return MainTable.TABLE_1
-    if _can_open_with_protocol(report):
-        return MainTable.PROTOCOL
     has_model = any(model.row.is_model for model in report.stability)
     if has_model and not has_own_main_table(report.results, report.columns):
         return MainTable.STABILITY
     return MainTable.SCORES
+
+
+def _names_protocol_columns(report: Report, table: ProtocolTable) -> bool:
+    """Return whether the user chose a column that only the protocol's table has, such as a total."""
+    metrics = {column.name for column in report.columns}
+    return table.has_chosen_columns and any(
+        name not in metrics and (column.metric not in metrics or column.reading not in (VIDEO, "moving"))
+        for name, column in table.columns.items()
+    )
 
 
 def _can_open_with_protocol(report: Report) -> bool:
@@ -234,6 +249,8 @@ def _assemble_report(loaded: LoadedResults, options: ReportOptions, missing: Seq
         added |= build_protocol_column(report.drift, protocol, column_titles) if report.drift else {}
         table = protocol_table(protocol, whole_results, report.rows, column_titles, all_results, added)
         table = keep_named_totals(table, column_titles) if options.metrics else table
+        shown = {*table.columns, *(column.metric for column in table.columns.values())}
+        table = replace(table, further_metrics=tuple(metric.name for metric in named if metric.name not in shown))
         report = _sort_by_column(report, table, sort_column) if sort_column else replace(report, protocol=table)
         report = replace(report, main_table=_choose_main_table(report))
         notes += table.caveats

@@ -15,7 +15,7 @@ from bench.analysis.records.sources import Sources
 from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.file_names import tokenize_name
-from bench.inputs.prompt_lists import read_prompts
+from bench.inputs.prompt_lists import ListedPrompt, read_prompts
 from bench.inputs.result_files.imports import ImportedResults
 from bench.report_content.sections.report_options import SHARED_PROMPTS, ReportOptions
 from bench.report_content.sentences.phrases import format_model_list
@@ -92,9 +92,8 @@ def _find_shared(loaded: LoadedResults) -> set[str]:
     )
 
 
-def _find_listed(records: Sequence[Record], source: str | Sequence[str]) -> set[str]:
-    """Return the keys of the prompts in a list. Case and punctuation count only where the list has an exact match."""
-    entries = read_prompts(source)
+def match_prompt_list(records: Sequence[Record], source: str | Sequence[str]) -> list[tuple[ListedPrompt, set[str]]]:
+    """Return each entry of a list with the keys of its prompts. Case and punctuation count only in an exact match."""
     keys_by_text: dict[object, set[str]] = {}
     for prompt, key in {(record.prompt, record.prompt_key) for record in records}:
         for text in _list_spellings(prompt):
@@ -103,14 +102,22 @@ def _find_listed(records: Sequence[Record], source: str | Sequence[str]) -> set[
                 key
             )  # A file name may lack some characters.
 
-    keys: set[str] = set()
-    unmatched = set()
-    for entry in entries:
-        text = normalize_prompt(entry.score_prompt or " | ".join(segment.text for segment in entry.texts))
-        found = keys_by_text.get(text) or keys_by_text.get(tokenize_name(text), set())
-        keys |= found
-        if not found:
-            unmatched.add(text)
+    matches = []
+    for entry in read_prompts(source):
+        text = _spell_entry(entry)
+        matches.append((entry, keys_by_text.get(text) or keys_by_text.get(tokenize_name(text), set())))
+    return matches
+
+
+def _spell_entry(entry: ListedPrompt) -> str:
+    return normalize_prompt(entry.score_prompt or " | ".join(segment.text for segment in entry.texts))
+
+
+def _find_listed(records: Sequence[Record], source: str | Sequence[str]) -> set[str]:
+    """Return the keys of the prompts in a list."""
+    matches = match_prompt_list(records, source)
+    keys = {key for _, found in matches for key in found}
+    unmatched = {_spell_entry(entry) for entry, found in matches if not found}
     option = f"--prompts {escape_text(source)}" if isinstance(source, str) else "prompts"
     if not keys:
         example = next((record.prompt.text for record in records if record.prompt.text), "")
@@ -185,6 +192,8 @@ def _format_options(options: ReportOptions) -> list[str]:
             words += [word for item in value for word in (REPEATED_OPTIONS[field.name], item)]
         elif field.name in ("frames", "seconds"):
             words += [option, ",".join(f"{length:g}" for length in (*(options.shorter_lengths or ()), value))]
+        elif field.name == "pairs":
+            words += [word for pair in value for word in ("--pair", *pair)]
         elif field.name == "filmstrip_at":
             words += [option, ",".join(f"{time:g}" for time in value)]
         else:

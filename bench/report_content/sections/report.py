@@ -113,7 +113,8 @@ class Report:
         has_row_order: Whether the user chose the order of the rows, or the rows are steps of a training run.
         has_column_order: Whether the user chose the order of the columns.
         title: The heading of the page. Empty for the name of the run.
-        ablation: The tests against the user's baseline, or None without one.
+        label: The text that is appended to each LaTeX label, or empty.
+        ablation: The tests against the user's baselines, or None without any.
         categories: The reports on the values of the user's tag, or None without one.
         highlight: The method that the tables and figures emphasize, or empty.
         questions: The questions that the blind comparison asks about each pair.
@@ -147,6 +148,7 @@ class Report:
     has_row_order: bool = False
     has_column_order: bool = False
     title: str = ""
+    label: str = ""
     ablation: Ablation | None = None
     categories: Categories | None = field(default=None, repr=False)
     highlight: str = ""
@@ -176,6 +178,12 @@ class Report:
     def protocol_reports(self) -> tuple[Report, ...]:
         """The report behind each block of the protocol's table, the shortest first."""
         return self.protocol_blocks or (*self.shorter, self)
+
+    @property
+    def lengths(self) -> list[str]:
+        """The titles of the main table's lengths, the shortest first. Empty unless there are several."""
+        blocks = self.protocol_reports if self.main_table is MainTable.PROTOCOL else [*self.blocks.values()]
+        return [block.length for block in blocks] if len(blocks) > 1 else []
 
     @property
     def drift_columns(self) -> tuple[MetricInfo, ...]:

@@ -1,12 +1,14 @@
 """The options of a report, and the column and the frames that they select."""
 
 import math
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
 
+from bench._system.console import escape_text
 from bench.analysis.loader import LoadedResults, Selection
 from bench.analysis.ranking.table_columns import table_columns
 from bench.analysis.results import Results
@@ -47,6 +49,8 @@ class ReportOptions:
     plugins: Sequence[str] = ()
     title: str = ""
     baseline: str = ""
+    pairs: tuple[tuple[str, str], ...] = ()
+    label: str = ""
     highlight: str = ""
     filmstrip: tuple[str, ...] = ()
     filmstrip_at: tuple[float, ...] = ()
@@ -114,6 +118,15 @@ def list_numbers[Number: (int, float)](numbers: Number | Iterable[Number] | None
         except ValueError:
             raise ConfigError(f"{numbers!r} is invalid. Pass a list of numbers, such as [30, 60]") from None
     return [] if numbers is None else np.ravel(np.array(numbers)).tolist()
+
+
+def parse_label(text: str) -> str:
+    """Return the value of `--label`. Raise ConfigError if LaTeX could read it as a command."""
+    if not re.fullmatch(r"[\w.:+-]*", text, re.ASCII):
+        raise ConfigError(
+            f"--label {escape_text(text)}: use only ASCII letters, digits and -_.:+, as in --label memory"
+        )
+    return text
 
 
 def find_sort_name(sort: str, results: Results, reading: str) -> str:

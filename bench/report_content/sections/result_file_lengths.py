@@ -39,7 +39,7 @@ def build_length_blocks(by_length: SourcesByLength, options: ReportOptions) -> R
     """Return the report of the longest length, with a block for every length and the warnings on all their files."""
     *shorter, longest = by_length
     if not shorter:
-        return build_full_report(LoadedResults(by_length[longest]), options)
+        return replace(build_full_report(LoadedResults(by_length[longest]), options), length=_name_length(longest))
     warnings = tuple(merge_by_length({length: sources.import_warnings for length, sources in by_length.items()}))
     report = build_full_report(LoadedResults(replace(by_length[longest], import_warnings=warnings)), options)
     with muted_messages():  # The longest length has logged the same notes.

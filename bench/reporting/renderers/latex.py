@@ -9,6 +9,7 @@ Intervals and other details follow their row in small print:
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import zip_longest
 
@@ -21,9 +22,9 @@ from bench.reporting.tables.table import Cell, Citation, Column, Row, Table
 MARKS = {"best": r"\textbf{{{}}}", "second": r"\underline{{{}}}", "": "{}"}
 
 
-def to_latex(tables: Sequence[Table]) -> str:
-    """Return the source of some tables. One that is too wide for a page is split."""
-    return render_tex_tables([_convert(table) for table in tables])
+def to_latex(tables: Sequence[Table], label: str = "") -> str:
+    """Return the source of some tables, with `label` appended to each label. One that is too wide is split."""
+    return render_tex_tables([replace(_convert(table), label_suffix=f"-{label}" if label else "") for table in tables])
 
 
 def _convert(table: Table) -> TexTable:
@@ -45,6 +46,7 @@ def _convert(table: Table) -> TexTable:
         repeated_caption=_join_sentences(sentences.repeated),
         remarks=_join_sentences(sentences.below),
         attached=[index for index, column in enumerate(columns) if column.is_attached],
+        column_groups=[column.group for column in columns] if any(column.group for column in columns) else (),
         first_header=names.header,
         alignments="".join("l" if column.is_text else "r" for column in columns),
     )

@@ -65,7 +65,8 @@ def _join(cells: Iterable[str]) -> str:
 def _format_header(column: Column) -> str:
     has_parentheses = column.unit.startswith("(") and column.unit.endswith(")")
     unit = column.unit if has_parentheses else f"({column.unit})"
-    return escape_markdown(f"{column.header} {unit}" if column.unit else column.header)
+    header = f"{column.group}: {column.header}" if column.group else column.header
+    return escape_markdown(f"{header} {unit}" if column.unit else header)
 
 
 def _format_cell(cell: Cell, column: Column) -> str:

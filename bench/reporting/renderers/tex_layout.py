@@ -8,20 +8,27 @@ import re
 import textwrap
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
-from itertools import accumulate, pairwise
+from functools import partial
+from itertools import accumulate, chain, pairwise
 from string import ascii_uppercase
 
 HEADER_WIDTH, UNIT_WIDTH = 11, 15
 """Characters per line of a wrapped header and of a wrapped unit."""
 
-COLUMN_WIDTH, PAGE_WIDTH = 58, 107
-"""The digits that fit into one column of a paper (3.25 in, Times at 8 pt) and across both (6.875 in, at 9 pt)."""
+COLUMN_WIDTH = 58
+"""The digits that fit into one column of a paper (3.25 in, Times at 8 pt)."""
+
+PAGE_WIDTH, LOOSE_PAGE_WIDTH = 102, 114
+"""The digits that fit across both columns (6.875 in) at 9 pt and at 8 pt, even in Computer Modern."""
 
 DENSE_PAGE_WIDTH = 122
-"""The digits that fit across both columns at 8 pt."""
+"""The digits that each part of a split table may have, which fit across both columns in Times at 8 pt."""
 
 TIGHT_PAGE_WIDTH = 131
-"""The digits that a table may have if that avoids a split. It then shrinks almost to the smallest text size."""
+"""The digits that a table may have if that avoids a split. In a wider font, it shrinks to the smallest text size."""
+
+TEXT_WIDTHS = (24, 12)
+"""The digits per line of the words in a tight table's cells. The second value applies only if the first is too wide."""
 
 MIN_SCALE, MIN_SMALL_PRINT_SCALE = 0.85, 0.97
 """A table that would shrink further spans both columns, or is split. The second value applies to a table with small
@@ -32,6 +39,9 @@ MAX_ROWS = 40
 
 COLUMN_GAP, PAGE_GAP = 1.5, 2.2
 """The space between two columns of a table in either layout, in digits."""
+
+TIGHT_GAP, SIGN_GAP = 1.0, 1.75
+"""The same in a tight table. The second value follows a column with signs, which stand in that space."""
 
 SMALL_PRINT_SCALE = 0.875
 """The width of the small print and of the units, relative to the other text."""
@@ -60,7 +70,7 @@ class SmallPrint(tuple[str, ...]):
 
 @dataclass(frozen=True)
 class TexTable:
-    """A LaTeX table. If it is too wide, its headers are wrapped, it is scaled down and tightened, and finally split.
+    """A LaTeX table. If it is too wide, its headers are wrapped, it is tightened and scaled down, and finally split.
 
     Attributes:
         caption: The caption, as LaTeX source.
@@ -68,14 +78,17 @@ class TexTable:
         groups: The title and the rows of each group. An empty title is omitted.
         notes: Sentences to write as comments above the table.
         label: The label for references, without the prefix `tab:`.
+        label_suffix: The end of the label, which follows the number of a part.
         units: A second row of headers, as plain text. If there is one, long headers and units are wrapped.
         spans_page: Whether the table spans both columns of a paper even if it fits into one.
+        is_tight: Whether it spans both columns, with the smallest gaps. Its cells may then have several lines.
         legend: The notes to print below the table, as LaTeX source.
         repeated_caption: The sentences of the caption that every part of a split table needs, as LaTeX source.
         first_header: The header of the first column, as plain text.
         alignments: "l" or "r" for each of `headers`. Empty if all are aligned right.
         remarks: The sentences that follow the legend, in a split table only below its first part. As LaTeX source.
         attached: The indices of the `headers` that stay beside the column before them if the table is split.
+        column_groups: The heading above each of `headers`, which neighbors share. Empty if there are no such groups.
         write_legend: Returns the `legend` of a part of a split table, given the indices of its `headers`.
     """
 
@@ -84,42 +97,58 @@ class TexTable:
     groups: Sequence[tuple[str, Sequence[TexRow]]]
     notes: Sequence[str] = ()
     label: str = ""
+    label_suffix: str = ""
     units: Sequence[str] = ()
     spans_page: bool = False
+    is_tight: bool = False
     legend: str = ""
     repeated_caption: str = ""
     first_header: str = "Model"
     alignments: str = ""
     remarks: str = ""
     attached: Collection[int] = ()
+    column_groups: Sequence[str] = ()
     write_legend: Callable[[Sequence[int]], str] | None = None
 
 
 def fit_to_page(table: TexTable) -> list[TexTable]:
     """Return a table in a readable layout, in several parts if necessary."""
-    parts = _split_table(_wrap_headers(table))
-    if len(parts) > 1 and _fits(tight := _tighten(table), TIGHT_PAGE_WIDTH):
-        return [tight]
-    return parts
+    wrapped = _wrap_headers(table)
+    if _estimate_width(wrapped, COLUMN_GAP) <= LOOSE_PAGE_WIDTH:
+        return [wrapped]
+    roomy, narrow = (_tighten(table, width) for width in TEXT_WIDTHS)
+    if _estimate_width(roomy, COLUMN_GAP) <= DENSE_PAGE_WIDTH:
+        return [roomy]
+    return [narrow] if _fits(narrow, TIGHT_PAGE_WIDTH) else _split_table(wrapped)
 
 
-def _tighten(table: TexTable) -> TexTable:
-    """Return a table across both columns, whose headers are no wider than their cells or their longest word."""
-    headers, units = ([_fill(text, 0) for text in texts] for texts in (table.headers, table.units))
+def _tighten(table: TexTable, text_width: int) -> TexTable:
+    """Return a tight table, in which a header or a unit has two lines if that makes its column narrower."""
+    groups = [(title, [_wrap_words(row, text_width) for row in rows]) for title, rows in table.groups]
+    table = replace(table, groups=groups, spans_page=True, is_tight=True)
+    headers, units = ([_break_once(text, 0) for text in texts] for texts in (table.headers, table.units))
     _, *widths = _estimate_columns(replace(table, headers=headers, units=units))
-    headers, units = ([*map(_fill, texts, widths, strict=False)] for texts in (table.headers, table.units))
-    return replace(table, headers=headers, units=units, spans_page=True)
+    headers, units = ([*map(_break_once, texts, widths, strict=False)] for texts in (table.headers, table.units))
+    return replace(table, headers=headers, units=units)
 
 
-def _fill(text: str, width: float) -> str:
-    """Break a text at spaces and after hyphens, into lines of at most `width` digits."""
-    lines: list[str] = []
-    for word in re.split(r"(?<=\s)|(?<=\w{3}-)(?=\w{3})", text.replace("\n", " ")):
-        if lines and _measure((lines[-1] + word).strip()) <= width:
-            lines[-1] += word
-        else:
-            lines.append(word)
-    return "\n".join(line.strip() for line in lines)
+def _wrap_words(row: TexRow, width: int) -> TexRow:
+    """Break the cells of a row into lines, except for the name, small print and cells with markup."""
+    if isinstance(row, SmallPrint):
+        return row
+    name, *cells = row
+    wrap = partial(textwrap.fill, width=width, break_long_words=False, break_on_hyphens=False)
+    return [name, *(cell if _MARKUP_PATTERN.search(cell) else wrap(cell) for cell in cells)]
+
+
+def _break_once(text: str, width: float) -> str:
+    """Break a text that is wider than `width` digits into two even lines, at a space or after a hyphen."""
+    words = re.split(r"(?<=\s)|(?<=\w{3}-)(?=\w{3})", text.replace("\n", " "))
+    if len(words) == 1 or _measure("".join(words)) <= width:
+        return "".join(words)
+    return min(
+        (f"{''.join(words[:cut]).strip()}\n{''.join(words[cut:])}" for cut in range(1, len(words))), key=_measure
+    )
 
 
 def fits_one_column(table: TexTable) -> bool:
@@ -130,7 +159,7 @@ def fits_one_column(table: TexTable) -> bool:
 def _fits(table: TexTable, width: float) -> bool:
     """Return whether a table at 8 pt fits into some digits, if it shrinks as far as its smallest text allows."""
     rows = [row for _, own in table.groups for row in own]
-    has_signs = any(r"\rlap" in cell for row in rows for cell in row)
+    has_signs = bool(find_signed_columns(table))
     has_small_print = has_signs or bool(table.units) or any(isinstance(row, SmallPrint) for row in rows)
     return _estimate_width(table, COLUMN_GAP) <= width / (MIN_SMALL_PRINT_SCALE if has_small_print else MIN_SCALE)
 
@@ -162,25 +191,45 @@ def _wrap(header: str, width: int) -> str:
 
 def _split_table(table: TexTable) -> list[TexTable]:
     """Divide the width evenly among the fewest tables that are readable. Each table repeats the names."""
-    starts = [column for column in range(1, len(table.headers)) if column not in table.attached]
-    offsets = [0.0, *accumulate(width + COLUMN_GAP for width in _estimate_columns(table)[1:])]
+    bundles = _bundle_columns(table)
+    _, *widths = _estimate_columns(table)
+    offsets = [0.0, *accumulate(sum(widths[column] + COLUMN_GAP for column in bundle) for bundle in bundles)]
     parts = [table]
-    for num_parts in range(2, len(starts) + 2):
+    for num_parts in range(2, len(bundles) + 1):
         if all(_fits(part, DENSE_PAGE_WIDTH) for part in parts):
             break
         targets = (offsets[-1] * number / num_parts for number in range(1, num_parts))
-        cuts = {min(starts, key=lambda start: abs(offsets[start] - target)) for target in targets}
-        edges = [0, *sorted(cuts), len(table.headers)]
-        parts = [_select_columns(table, range(start, stop)) for start, stop in pairwise(edges)]
+        cuts = {min(range(1, len(bundles)), key=lambda start: abs(offsets[start] - target)) for target in targets}
+        edges = [0, *sorted(cuts), len(bundles)]
+        parts = [_select_columns(table, sorted(chain(*bundles[start:stop]))) for start, stop in pairwise(edges)]
     if len(parts) == 1:
         return parts
     # LaTeX can reorder floats of different widths, so every part spans both columns.
     first, *others = (replace(part, spans_page=True) for part in parts)
-    captioned = [replace(first, caption=rf"{table.caption} Continued in Table~\ref{{tab:{table.label}-2}}.")]
+    label, suffix = table.label, table.label_suffix
+    captioned = [replace(first, caption=rf"{table.caption} Continued in Table~\ref{{tab:{label}-2{suffix}}}.")]
     for number, part in enumerate(others, 2):
-        caption = rf"Further columns of Table~\ref{{tab:{table.label}}}. {table.repeated_caption}".rstrip()
-        captioned.append(replace(part, caption=caption, label=f"{table.label}-{number}", notes=(), remarks=""))
+        caption = rf"Further columns of Table~\ref{{tab:{label}{suffix}}}. {table.repeated_caption}".rstrip()
+        captioned.append(replace(part, caption=caption, label=f"{label}-{number}", notes=(), remarks=""))
     return captioned
+
+
+def _bundle_columns(table: TexTable) -> list[list[int]]:
+    """Return the indices of the headers that a split keeps together.
+
+    These are a column with those that are attached to it, or the columns at the same position in all groups.
+    """
+    bundles: list[list[int]] = []
+    by_position: dict[int, list[int]] = {}
+    for column in range(len(table.headers)):
+        if table.column_groups and table.column_groups[column]:
+            position = column - table.column_groups.index(table.column_groups[column])
+            by_position.setdefault(position, []).append(column)
+        elif bundles and column in table.attached:
+            bundles[-1].append(column)
+        else:
+            bundles.append([column])
+    return [*bundles, *by_position.values()]
 
 
 def _select_columns(table: TexTable, columns: Sequence[int]) -> TexTable:
@@ -196,13 +245,31 @@ def _select_columns(table: TexTable, columns: Sequence[int]) -> TexTable:
     units = [table.units[column] for column in columns] if table.units else []
     headers = [table.headers[column] for column in columns]
     alignments = "".join(table.alignments[column : column + 1] for column in columns)
+    column_groups = [table.column_groups[column] for column in columns] if table.column_groups else []
     legend = table.legend if table.write_legend is None else table.write_legend(columns)
-    return replace(table, headers=headers, units=units, groups=groups, alignments=alignments, legend=legend)
+    return replace(
+        table,
+        headers=headers,
+        units=units,
+        groups=groups,
+        alignments=alignments,
+        legend=legend,
+        column_groups=column_groups,
+    )
 
 
 def _estimate_width(table: TexTable, gap: float) -> float:
     """Return the approximate width of a table in digits."""
-    return sum(width + gap for width in _estimate_columns(table))
+    widths = _estimate_columns(table)
+    if not table.is_tight:
+        return sum(widths) + len(widths) * gap
+    return sum(widths) + len(widths) * TIGHT_GAP + len(find_signed_columns(table)) * (SIGN_GAP - TIGHT_GAP)
+
+
+def find_signed_columns(table: TexTable) -> set[int]:
+    """Return the columns that have a sign after a number, counting the names as column 0."""
+    rows = (row for _, own in table.groups for row in own)
+    return {column for row in rows for column, cell in enumerate(row) if r"\rlap" in cell}
 
 
 def _estimate_columns(table: TexTable) -> list[float]:

@@ -13,7 +13,7 @@ Example:
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import zip_longest
+from itertools import groupby, zip_longest
 
 from bench._system.console import escape_text, normalize_nfc, to_one_line
 from bench.report_content.sentences.signs import (
@@ -29,7 +29,15 @@ from bench.report_content.sentences.signs import (
     UNRANKED_SIGN,
 )
 from bench.reporting.renderers.tex_characters import SYMBOLS
-from bench.reporting.renderers.tex_layout import SmallPrint, TexRow, TexTable, fit_to_page, fits_one_column, is_dense
+from bench.reporting.renderers.tex_layout import (
+    SmallPrint,
+    TexRow,
+    TexTable,
+    find_signed_columns,
+    fit_to_page,
+    fits_one_column,
+    is_dense,
+)
 
 PREAMBLE = r"% \usepackage[T1]{fontenc} \usepackage{booktabs,graphicx,textcomp}"
 
@@ -87,6 +95,8 @@ def _write_table(table: TexTable) -> Iterator[str]:
     """Yield the lines of a table's source."""
     if fits_one_column(table):
         environment, font, gap = "table", r"\footnotesize", "3pt"
+    elif table.is_tight:
+        environment, font, gap = "table*", r"\footnotesize", "2pt"
     elif is_dense(table):
         environment, font, gap = "table*", r"\footnotesize", "3pt"
     else:
@@ -98,11 +108,14 @@ def _write_table(table: TexTable) -> Iterator[str]:
     yield rf"\centering{font}\setlength{{\tabcolsep}}{{{gap}}}"
     yield rf"\caption{{{table.caption}}}"
     if table.label:
-        yield rf"\label{{tab:{table.label}}}"
+        yield rf"\label{{tab:{table.label}{table.label_suffix}}}"
     yield r"\smallskip"
     yield r"\resizebox{\ifdim\width>\linewidth\linewidth\else\width\fi}{!}{%"
-    yield rf"\begin{{tabular}}{{@{{}}{alignments}}}"
+    signed = find_signed_columns(table) if table.is_tight else set()
+    columns = [rf"{own}@{{\hspace{{7pt}}}}" if column in signed else own for column, own in enumerate(alignments)]
+    yield rf"\begin{{tabular}}{{@{{}}{''.join(columns)}}}"
     yield r"\toprule"
+    yield from _write_column_groups(table)
     for cells in _list_header_rows(table):
         yield _write_row(cells)
     for title, rows in table.groups:
@@ -111,7 +124,7 @@ def _write_table(table: TexTable) -> Iterator[str]:
             heading = rf"\emph{{{escape_latex(title)}}}"
             yield _write_row([rf"\multicolumn{{{len(alignments)}}}{{@{{}}l}}{{{heading}}}"])
         for row, row_below in zip_longest(rows, rows[1:]):
-            yield _write_row(row) + _choose_row_spacing(row, row_below)
+            yield _write_row([*map(_break_cell, row, alignments, strict=True)]) + _choose_row_spacing(row, row_below)
     yield r"\bottomrule"
     yield r"\end{tabular}}"
     if below := f"{table.legend} {table.remarks}".strip():
@@ -119,8 +132,29 @@ def _write_table(table: TexTable) -> Iterator[str]:
     yield rf"\end{{{environment}}}"
 
 
+def _write_column_groups(table: TexTable) -> Iterator[str]:
+    """Yield the row with the heading of each group of columns, and the rules below these, if the table has groups."""
+    cells, rules = [""], []
+    first = 2  # LaTeX counts from 1, and the names come first.
+    for heading, members in groupby(table.column_groups):
+        count = len([*members])
+        cells.append(rf"\multicolumn{{{count}}}{{c}}{{{escape_latex(heading)}}}")
+        if heading:
+            rules.append(rf"\cmidrule(lr){{{first}-{first + count - 1}}}")
+        first += count
+    if rules:
+        yield _write_row(cells)
+        yield "".join(rules)
+
+
 def _write_row(cells: TexRow) -> str:
     return " & ".join(cells) + r" \\"
+
+
+def _break_cell(source: str, alignment: str) -> str:
+    """Return a cell of words, which may have several lines."""
+    stacked = source.replace("\n", r"\\")
+    return source if stacked == source else rf"\begin{{tabular}}[t]{{@{{}}{alignment}@{{}}}}{stacked}\end{{tabular}}"
 
 
 def _choose_row_spacing(row: TexRow, row_below: TexRow | None) -> str:

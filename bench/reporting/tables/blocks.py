@@ -1,11 +1,11 @@
 """Stack tables into one, with a block of rows for each length or category."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from bench.report_content.sections.lengths import merge_notes, merge_sentences
 from bench.report_content.sentences.signs import LEGEND
-from bench.reporting.tables.table import MISSING, Column, Table
+from bench.reporting.tables.table import MISSING, Column, Row, Table
 
 
 def stack_blocks(blocks: Mapping[str, Table], model: Table) -> Table:
@@ -32,6 +32,16 @@ def stack_blocks(blocks: Mapping[str, Table], model: Table) -> Table:
         notes=merge_notes({name: block.notes for name, block in blocks.items()}),
         signs=signs,
     )
+
+
+def select_block(table: Table, name: str) -> dict[str, Sequence[Row]]:
+    """Return the rows of one block of a stacked table, under the headings that they had before."""
+    prefix = f"{name}: "
+    return {
+        "" if heading == name else heading.removeprefix(prefix): rows
+        for heading, rows in table.groups.items()
+        if heading == name or heading.startswith(prefix)
+    }
 
 
 def _explain_sign(sign: str, blocks: Mapping[str, Table]) -> str:

@@ -1,6 +1,5 @@
 """The main table with a block for each value of a tag, for `report --by`."""
 
-import re
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -9,33 +8,25 @@ import pandas as pd
 from bench._system.console import count_noun
 from bench.report_content.sections.report import Categories, Category, MainTable, Report
 from bench.reporting.interchange.data_files import tabulate_results
-from bench.reporting.paper_files import CATEGORY_PREFIX
+from bench.reporting.paper_files import name_category_table
 from bench.reporting.tables.blocks import stack_blocks
 from bench.reporting.tables.own_column_cells import add_own_fields
-from bench.reporting.tables.paper_table import build_paper_table
+from bench.reporting.tables.paper_table import build_paper_table, list_omitted_columns
 from bench.reporting.tables.protocol_table import build_protocol_table, tabulate_protocol
 from bench.reporting.tables.table import Table
 from bench.reporting.tables.table_1 import build_paper_table_1
-
-MAX_TAG_LENGTH = 40
-"""A file name has at most this many characters of the tag."""
 
 MAX_LINES = 36
 """The rows and headings that leave room for a caption and notes on a page. LaTeX cannot break a table across pages."""
 
 
-def name_category_table(categories: Categories) -> str:
-    """Return the stem of the table's files, which is also its LaTeX label."""
-    return CATEGORY_PREFIX + re.sub(r"[^\w-]", "_", categories.tag)[:MAX_TAG_LENGTH]
-
-
 def build_category_tables(report: Report, categories: Categories) -> tuple[Table, list[Table]]:
     """Return the table with all blocks, and the same blocks in as many tables as LaTeX needs pages."""
     main = _build_main_table(report, report)
-    blocks = {_name_block(own): _build_main_table(_inherit(own, report), report) for own in categories.blocks}
+    blocks = {_name_block(own, report): _build_main_table(_inherit(own, report), report) for own in categories.blocks}
     model = replace(
         main,
-        name=name_category_table(categories),
+        name=name_category_table(report, categories),
         title=f"Results by {categories.tag}",
         caption=_write_caption(report, categories),
         answer="",
@@ -60,14 +51,18 @@ def _inherit(category: Category, report: Report) -> Report:
 def _build_main_table(block: Report, report: Report) -> Table:
     """Return the kind of table with which `report` opens. A block has no published rows, which cover all prompts."""
     if report.main_table is MainTable.PROTOCOL:
-        return build_protocol_table(block)
+        return build_protocol_table(block, with_further=True)
     if report.main_table is MainTable.TABLE_1 and block.main_table is MainTable.TABLE_1:
         return build_paper_table_1(block)
-    return build_paper_table(block)
+    return build_paper_table(block, list_omitted_columns(report))
 
 
-def _name_block(category: Category) -> str:
-    return f"{category.value} ({count_noun(category.num_prompts, 'prompt')})"
+def _name_block(category: Category, report: Report) -> str:
+    heading = f"{category.value} ({count_noun(category.num_prompts, 'prompt')})"
+    has_one_length = (
+        report.lengths and len(category.report.protocol_reports) == 1
+    )  # The other lengths lack its prompts.
+    return f"{heading}: {category.report.protocol_reports[0].length}" if has_one_length else heading
 
 
 def _write_caption(report: Report, categories: Categories) -> str:

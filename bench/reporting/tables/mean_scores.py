@@ -17,6 +17,7 @@ from bench.report_content.sentences.phrases import format_range
 from bench.report_content.sentences.scope import describe_prompt_count, describe_toys
 from bench.report_content.sentences.signs import SHARED_LEAD
 from bench.report_content.sentences.unfinished import describe_unfinished
+from bench.report_content.sentences.withheld_marks import explain_withheld_marks
 from bench.reporting.tables.formatting import explain_signs, format_name, format_score, group_rows
 from bench.reporting.tables.table import MODEL_COLUMN, Column, Table
 from bench.store.run_info import OWN_PROMPTS
@@ -53,6 +54,7 @@ def tabulate_means(
         cells.append((row, [name, *means]))
 
     notes = list(list_notes(report, columns))
+    notes += explain_withheld_marks([report.rankings[column.name] for column in columns], rows)
     if any(SHARED_LEAD in cell.signs for _, own in cells for cell in own):
         notes = [*make_remarks(describe_tests(report.comparisons), in_caption=True), *notes]
     if detailed:

@@ -1,10 +1,11 @@
 """The table for the body of a paper: one number per cell, and a block for each length."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from bench._system.console import pluralize
 from bench.analysis.metric_names import is_time_to_failure
+from bench.analysis.protocols.published_table_1 import TABLE_1
 from bench.analysis.titles import display_unit
 from bench.report_content.sections.lengths import merge_sentences
 from bench.report_content.sections.report import MainTable, Report
@@ -25,6 +26,7 @@ from bench.reporting.tables.scorecard_table import add_motion, format_times
 from bench.reporting.tables.table import Cell, Column, Table
 from metrics.api import MetricInfo
 from metrics.motion.motion_amplitude import MotionAmplitude
+from metrics.stability import STABLE_TIME
 from metrics.vbench.dynamic_degree import DynamicDegree
 
 SHORT_UNITS = ("s", "%", "dB")
@@ -34,17 +36,50 @@ FULL_UNITS = (DynamicDegree.info.unit, MotionAmplitude.info.unit)
 """A header names these units in full, because papers print other quantities under the same titles."""
 
 
-def build_paper_table(report: Report) -> Table:
-    """Return `paper-table.tex`: the ranked or chosen metrics, any blind review, the motion and the main failure."""
-    blocks = {length: _build_block(label_toy_models(block)) for length, block in report.blocks.items()}
+def build_paper_table(report: Report, omitted: Collection[str] | None = None, *, with_findings: bool = True) -> Table:
+    """Return `paper-table.tex`: the ranked or chosen metrics, any blind review, the motion and the main failure.
+
+    Args:
+        report: The report.
+        omitted: The names of the columns to leave out. Defaults to `list_omitted_columns`.
+        with_findings: Whether the review, the motion and the main failure follow the metrics.
+    """
+    omitted = list_omitted_columns(report) if omitted is None else omitted
+    blocks = {
+        length: _build_block(label_toy_models(block), omitted, with_findings=with_findings)
+        for length, block in report.blocks.items()
+    }
     return add_own_columns(_stack_lengths(blocks) if report.shorter else blocks[report.length], report)
 
 
-def _build_block(report: Report) -> Table:
+def list_omitted_columns(report: Report) -> set[str]:
+    """Return the columns that a paper can do without, unless the user chose the columns, or none would remain.
+
+    These are the stable time, which resembles the time to failure, and the metrics that are 0 for every model at every
+    length, except for those of Table 1.
+    """
+    if report.has_column_order:
+        return set()
+    means: dict[str, set[float | None]] = {}
+    for block in report.blocks.values():
+        for column in _select_columns(block):
+            means.setdefault(column.name, set()).update(row.scores[column.name].mean for row in block.rows if row.ok)
+    kept = {*TABLE_1, *(column.name for column in report.drift_columns)}
+    zeros = {name for name, values in means.items() if values == {0} and name not in kept}
+    return next((names for names in ({STABLE_TIME, *zeros}, {STABLE_TIME}) if means.keys() - names), set())
+
+
+def _select_columns(report: Report) -> Sequence[MetricInfo]:
+    """Return the scored columns that the user chose, or else those that rank the models."""
     arranged = arrange_for_display(report)
     columns = select_scored_columns(arranged)
-    if not report.has_column_order:
-        columns = tuple(own for own in columns if own.better != "neither" or own in arranged.drift_columns) or columns
+    if report.has_column_order:
+        return columns
+    return [own for own in columns if own.better != "neither" or own in arranged.drift_columns] or columns
+
+
+def _build_block(report: Report, omitted: Collection[str], *, with_findings: bool) -> Table:
+    columns = [column for column in _select_columns(report) if column.name not in omitted]
     table = tabulate_means(report, columns)
     names, *headers = table.columns
     headers = [replace(header, unit=shorten_unit(column)) for header, column in zip(headers, columns, strict=True)]
@@ -54,17 +89,22 @@ def _build_block(report: Report) -> Table:
     if report.length:  # The headings of the blocks give the lengths.
         notes = [note for note in notes if note.text not in (report.shortening_note, report.length_note)]
         notes += make_scope_notes(report.duration_note)
+    table = replace(table, caption=describe_sample(report, *_name_detectors(report, columns)), notes=order_notes(notes))
+    return _add_findings(table, report, columns) if with_findings else table
+
+
+def _add_findings(table: Table, report: Report, columns: Sequence[MetricInfo]) -> Table:
     if report.review and report.review.rows:
         reviewed = report.review.rows
         table = table.add_column(Column("Reviewed time", "higher"), format_times(reviewed, report.review.ranking))
         failures = {method: Cell(row.failed_text) for method, row in reviewed.items()}
         table = table.add_column(Column("Reviewed failures", unit="(videos)"), failures)
-        notes += make_remarks(describe_review(report.review), in_caption=True)
+        table = replace(table, notes=[*table.notes, *make_remarks(describe_review(report.review), in_caption=True)])
     if report.main_table is MainTable.STABILITY:
         table = add_motion(table, report.scorecard)
     if any(map(is_time_to_failure, columns)):
         table = table.add_column(Column("Main failure", unit="(videos)"), _name_main_causes(report))
-    return replace(table, caption=describe_sample(report, *_name_detectors(report, columns)), notes=order_notes(notes))
+    return table
 
 
 def shorten_unit(column: MetricInfo) -> str:

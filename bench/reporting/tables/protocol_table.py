@@ -17,14 +17,17 @@ from bench.report_content.sections.protocol_results.table import MEASURED, Proto
 from bench.report_content.sections.protocol_results.values import expand_column
 from bench.report_content.sections.protocol_results.video_counts import describe_missing_videos
 from bench.report_content.sections.protocol_results.warnings import list_protocol_warnings
-from bench.report_content.sections.report import Report
+from bench.report_content.sections.report import MainTable, Report
 from bench.report_content.sentences.notes import Note, make_remarks, make_scope_notes, make_warnings, order_notes
 from bench.report_content.sentences.phrases import format_model_list
 from bench.report_content.sentences.scope import describe_shortening
 from bench.report_content.sentences.signs import IMPORTED, NOT_COMPARED, UNRANKED_SIGN
 from bench.report_content.sentences.unfinished import describe_unfinished
+from bench.report_content.sentences.withheld_marks import explain_withheld_marks
 from bench.reporting.renderers.caption import split_sentences
+from bench.reporting.tables.blocks import stack_blocks
 from bench.reporting.tables.formatting import add_count_label, explain_unranked
+from bench.reporting.tables.mean_scores import tabulate_means
 from bench.reporting.tables.own_column_cells import add_own_columns, add_own_fields
 from bench.reporting.tables.table import MISSING, MODEL_COLUMN, Cell, Column, Row, Table
 from metrics.vbench.dimensions import LONG, QUALITY
@@ -33,8 +36,14 @@ OWN_ROWS = "This work"
 """The heading of this run's rows below the published ones."""
 
 
-def build_protocol_table(report: Report, *, with_published: bool = False) -> Table:
-    """Return the table of a report that has a protocol. `with_published` adds these rows, and every deviation."""
+def build_protocol_table(report: Report, *, with_published: bool = False, with_further: bool = False) -> Table:
+    """Return the table of a report that has a protocol.
+
+    Args:
+        report: The report.
+        with_published: Whether to add the published rows, and every deviation from the protocol.
+        with_further: Whether to add the metrics of `--metrics` that the protocol lacks, if this is the main table.
+    """
     longest = _get_protocol(report)
     blocks = _get_blocks(report)
     columns = _select_columns(longest, blocks.values(), with_published=with_published)
@@ -44,10 +53,11 @@ def build_protocol_table(report: Report, *, with_published: bool = False) -> Tab
     published = [row for row in longest.lines if with_published and row.source != MEASURED]
     for source, rows in group_by(published, lambda row: row.source).items():
         groups[source] = [_format_row(longest, row, columns, marks_imports=False) for row in rows]
+    headings = {length: ": ".join(filter(None, [OWN_ROWS if published else "", length])) for length in blocks}
     for length, block in blocks.items():
         if block.rows:
-            heading = ": ".join(filter(None, [OWN_ROWS if published else "", length]))
-            groups[heading] = [_format_row(block, row, columns, marks_imports=has_measured) for row in block.rows]
+            rows_of_length = [_format_row(block, row, columns, marks_imports=has_measured) for row in block.rows]
+            groups[headings[length]] = rows_of_length
 
     *shorter, answer = [_write_answer(block, with_length=len(blocks) > 1) for block in report.protocol_reports]
     notes = make_warnings(*shorter)
@@ -76,13 +86,38 @@ def build_protocol_table(report: Report, *, with_published: bool = False) -> Tab
         marked=f"value{owner}{' at each length' if len(blocks) > 1 else ''}; these marks are not tests",
         signs={UNRANKED_SIGN: " ".join(merge_sentences(unranked)), IMPORTED: " ".join(merge_sentences(imports))},
     )
+    if with_further and longest.further_metrics and report.main_table is MainTable.PROTOCOL:
+        table = _add_further_metrics(table, dict(zip(headings.values(), report.protocol_reports, strict=True)))
     return add_own_columns(table, report)
 
 
-def build_paper_protocol_table(report: Report) -> Table:
+def _add_further_metrics(table: Table, blocks: Mapping[str, Report]) -> Table:
+    """Append the means of `ProtocolTable.further_metrics`. `blocks` has the report behind each heading of own rows."""
+    means = {}
+    for heading, block in blocks.items():
+        columns = [column for column in block.columns if column.name in _get_protocol(block).further_metrics]
+        own = tabulate_means(block, columns)
+        means[heading] = replace(own, groups={"": own.rows})
+    further = stack_blocks(means, model=[*means.values()][-1])
+    cells = {(heading, row.key): row.cells[1:] for heading, rows in further.groups.items() for row in rows}
+    missing = [MISSING] * len(further.columns[1:])
+    groups = {
+        heading: [replace(row, cells=[*row.cells, *cells.get((heading, row.key), missing)]) for row in rows]
+        for heading, rows in table.groups.items()
+    }
+    return replace(
+        table,
+        columns=[*table.columns, *further.columns[1:]],
+        groups=groups,
+        notes=order_notes([*table.notes, *further.notes]),
+        signs={**further.signs, **table.signs},
+    )
+
+
+def build_paper_protocol_table(report: Report, *, with_published: bool = True) -> Table:
     """Return the table of `protocol.tex` and `protocol.md`, which have only the rows that the user selected."""
-    with_published = not report.results.sources.omits_published
-    table = build_protocol_table(report, with_published=with_published)
+    with_published = with_published and not report.results.sources.omits_published
+    table = build_protocol_table(report, with_published=with_published, with_further=True)
     notes = [*table.notes, *([] if with_published else _list_deviations(report, has_published=False))]
     blocks = _get_blocks(report).values()
     table = replace(table, status=describe_unfinished(report.rows, report.results))
@@ -185,6 +220,7 @@ def _explain_rows(block: ProtocolTable, longest: ProtocolTable) -> Iterator[Note
     yield from make_warnings(*_describe_missing_values(block, longest))
     if block.ranking is not None:
         yield from make_warnings(*block.ranking.notes)
+        yield from explain_withheld_marks(block.ranking.columns.values(), block.ranking.rows.values())
 
 
 def _describe_mixed_suites(block: ProtocolTable) -> Iterator[str]:

@@ -78,6 +78,7 @@ class Column:
         definition: The tooltip on the page.
         legend: Its sentences in the table's legend.
         is_attached: Whether it stays beside the column before it if the table is split.
+        group: The heading that it shares with its neighbors, such as "30 s". Only LaTeX and Markdown print it.
     """
 
     title: str
@@ -87,6 +88,7 @@ class Column:
     definition: str = ""
     legend: str = ""
     is_attached: bool = False
+    group: str = ""
 
     @property
     def header(self) -> str:

@@ -17,14 +17,13 @@ class TerminalProgress(StepProgress):
         quiet: Whether to show only the spinner.
 
     Attributes:
-        has_summary: Whether a summary was printed.
-        empty_curves: The figures that the last lines must not recommend.
+        recommended: The files that the last lines name. Without a printed summary, there is at most one.
     """
 
     def __init__(self, screen: Screen, *, quiet: bool) -> None:
         super().__init__("comparing the models", quiet=quiet)
-        self.has_summary = False
-        self.empty_curves: Collection[str] = ()
+        self.recommended: list[str] = []
+        self._has_summary = False
         self._screen = screen
 
     def show_summary(self, report: Report) -> None:
@@ -32,10 +31,10 @@ class TerminalProgress(StepProgress):
         text = "" if self._quiet else format_summary(without_hidden_notes(report), self._screen, requested)
         if not text:
             return
-        self.has_summary = True
+        self._has_summary = True
         self._spinner.stop()  # While it runs, it redirects standard output.
         print_output(text)
         self._spinner.start()
 
-    def show_empty_curves(self, files: Collection[str]) -> None:
-        self.empty_curves = files
+    def show_paper_files(self, files: Collection[str]) -> None:
+        self.recommended = [*files] if self._has_summary else [*files][:1]

@@ -128,7 +128,7 @@ def list_summary_tables(report: Report, requested: Collection[str] = (), *, deta
 def _list_main_tables(report: Report, *, details: bool) -> tuple[list[Table], set[str]]:
     """Return the tables with which a report opens, and the names of the metrics that they show."""
     if report.ablation is not None:
-        return [build_ablation_table(report)], {column.info.name for column in report.ablation.columns}
+        return [build_ablation_table(report)], {column.name for column in report.ablation.metrics}
 
     if report.table_1 is not None:
         failures = [build_scorecard_table(report)] if details and report.scorecard.shows_failures else []

@@ -111,6 +111,14 @@ def test_narrower_headers_avoid_a_split():
     assert table.headers == ["Throughput\n↑"] * 10
 
 
+def test_a_tight_table_has_headers_of_at_most_two_lines_and_wraps_its_words():
+    headers = [*["Time to failure ↑"] * 14, "Main failure"]
+    row = ["ours", *["1.0"] * 14, "degradation in 3 (as in any real video)"]
+    (table,) = fit_to_page(TexTable("Caption.", headers, [("", [row])]))
+    assert table.headers[0] == "Time to\nfailure ↑"
+    assert table.groups[0][1][0][-1].split("\n")[0] == "degradation"
+
+
 def test_each_part_of_a_split_table_explains_only_its_own_signs():
     cells = [Cell("ours"), *[Cell("1.0")] * 19, Cell("1.0", signs=SIGNIFICANT)]
     table = Table("wide", "Wide", [MODEL_COLUMN, *[Column("Throughput")] * 20], {"": [Row("ours", cells)]})

@@ -1,8 +1,10 @@
-"""`report --baseline` tests each model against one baseline, and shows the differences."""
+"""`report --baseline` and `--pair` test models against their baselines, and show the differences."""
 
 import json
+import re
 import shlex
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
 
 import numpy as np
@@ -20,7 +22,7 @@ from bench.reporting.tables.ablation_table import build_ablation_table
 from bench.store.records import StoredScore
 from metrics.vbench.dimensions import QUALITY
 from tests.conftest import shared_data
-from tests.support.protocol_runs import build_report, draw_scores, write_protocol_run
+from tests.support.protocol_runs import build_report, draw_scores, write_long_files, write_protocol_run
 from tests.support.reports import make_report
 from tests.support.stable_runs import stability_report, stability_scores
 from tests.support.table_1 import build_from_videos, make_scored_video, save_run
@@ -143,7 +145,7 @@ def test_a_difference_is_that_of_the_two_means_beside_it(baseline):
 def test_a_median_survival_time_is_that_of_the_main_table():
     onsets = {"base": [None] * 4, "ours": [0.5, 1.0, 2.0, None]}
     content = stability_report({name: [stability_scores(onset) for onset in own] for name, own in onsets.items()})
-    (block,) = add_ablation(content).ablation.blocks
+    (block,) = add_ablation(content).ablation.groups[0].blocks
     (row,) = (row for row in content.rows if row.method == "ours")
     assert block.means["stable_time"]["ours"].scores["stable_time"].median == row.scores["stable_time"].median
 
@@ -234,3 +236,103 @@ def test_a_metric_that_was_not_scored_is_refused_with_the_command_that_adds_it(t
     with pytest.raises(ConfigError, match="not scored in these results") as refusal:
         ablate_store(store, metrics="total,exposure")
     assert shlex.split(str(refusal.value).split("`")[1])[3:] == ["score", "--out", str(store), "--metrics", "exposure"]
+
+
+PAIRS = (("a2", "a"), ("b2", "b"), ("b3", "b"))
+
+
+def add_pairs(content, pairs=PAIRS, **options):
+    return add_ablation(content, baseline="", pairs=pairs, **options)
+
+
+def correct_by_enumeration(losses):
+    """Return the single-step minP p-values of [tests, prompts], from the definition. Ties go to the larger |t|."""
+    flipped = np.array([losses * signs for signs in product((1, -1), repeat=losses.shape[1])])
+    t = flipped.mean(axis=2) / flipped.std(axis=2)  # [patterns, tests], in which pattern 0 is the observed one
+    size = np.abs(t).round(9)
+    p = (size[None] >= size[:, None]).mean(axis=1)
+    evidence = [[*zip(own_p, -own_size, strict=True)] for own_p, own_size in zip(p, size, strict=True)]
+    strongest_losses = [
+        min((key for key, value in zip(keys, values, strict=True) if value > 0), default=(2, 0))
+        for keys, values in zip(evidence, t, strict=True)
+    ]
+    adjusted = [2 * np.mean([key <= observed for key in strongest_losses]) for observed in evidence[0]]
+    return p[0], np.clip(adjusted, p[0], 1)
+
+
+def test_the_p_values_of_named_pairs_equal_an_enumeration_of_all_sign_patterns():
+    rng = np.random.default_rng(1)
+    shifts = {"a": 0, "a2": -2, "b": 5, "b2": 4, "b3": 5, "unpaired": -9}
+    scores = {model: rng.normal(size=(9, 2)) + np.array([20 + shift, 30]) for model, shift in shifts.items()}
+    videos = [
+        make_scored_video(model, number, (mawe, 8.0, 0.0, clip))
+        for model, own in scores.items()
+        for number, (mawe, clip) in enumerate(own.tolist())
+    ]
+    content = build_from_videos(videos)
+    content = replace(content, columns=(content.by_name["mawe"], content.by_name["clip"]))
+    tests = add_pairs(content, metrics="mawe,clip").ablation.comparisons
+
+    keys = [(metric, *pair) for metric in ("mawe", "clip") for pair in PAIRS]
+    assert [*zip(tests["metric"], tests["first"], tests["second"], strict=True)] == keys
+    mawe, clip = np.array([scores[model] - scores[baseline] for model, baseline in PAIRS]).transpose(2, 0, 1)
+    p, adjusted = correct_by_enumeration(np.concatenate([mawe, -clip]))
+    assert tests["difference"].tolist() == pytest.approx([*mawe.mean(axis=1), *clip.mean(axis=1)])
+    assert tests["p"].tolist() == pytest.approx(p)
+    assert tests["p_adjusted"].tolist() == pytest.approx(adjusted)
+    assert adjusted.min() < 0.05 < adjusted.max()
+
+
+def test_each_baseline_gets_a_block_even_if_the_blocks_differ_in_their_settings():
+    videos = [*draw_videos("a"), *draw_videos("a2", -2), *draw_videos("unpaired")]
+    for video in (*draw_videos("b", 4), *draw_videos("b2", 5)):
+        videos.append(video.with_scores({"scuts": replace(video.scores["scuts"], settings={"threshold": 9})}))
+    table = build_ablation_table(add_pairs(build_from_videos(videos), PAIRS[:2]))
+    assert read_blocks(table) == {
+        "Against A": {"a": (8.5, None), "a2": (6.5, -2)},
+        "Against B": {"b": (12.5, None), "b2": (13.5, 1)},
+    }
+    assert "Against B, B2 is significantly worse in SCuts." in table.answer
+    assert "for 2 pairs and 3 metrics" in table.significance
+    assert "Only the means within a block can be compared." in table.warnings
+
+
+def test_pairs_with_one_baseline_give_the_table_of_that_baseline():
+    content = build_from_videos([*draw_videos("b"), *draw_videos("b2", -1), *draw_videos("b3", 1)])
+    paired, whole = add_pairs(content, (("b3", "b"), ("B2", "b"), ("b3", "B"))), add_ablation(content, "b")
+    pd.testing.assert_frame_equal(paired.ablation.comparisons, whole.ablation.comparisons)
+    assert build_ablation_table(paired) == build_ablation_table(whole)
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        ({"pairs": [("ours", "base")], "baseline": "base"}, "only one of them"),
+        ({"pairs": ("ours", "bsae")}, "bsae: unknown model"),
+        ({"pairs": [("ours", "Ours")]}, "the same model"),
+        ({"pairs": [("ours", "base"), ("base", "ours")]}, "opposite order"),
+        ({"pairs": ["ours"]}, "a model and its baseline"),
+    ],
+)
+def test_invalid_pairs_are_refused(tmp_path, options, problem):
+    store = save_run(tmp_path / "run", [*draw_videos("base", 0, 2), *draw_videos("ours", 0, 2)])
+    with pytest.raises(ConfigError, match=problem):
+        report(store.path, **options)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("workdir")
+def test_result_files_give_pairs_with_a_label_and_the_last_line_names_their_table(run_command):
+    for model, gain in {"a": 0, "a2": 0.01, "b": -0.05, "b2": -0.05}.items():
+        write_long_files(f"eval/{model}", gain=gain)
+    output = run_command(
+        "report --profile vbench-long-quality eval/a eval/a2 eval/b eval/b2 --pair a2 a --pair b2 b --label x "
+        "--tables-only --out t"
+    )
+    assert output.out.split()[-1] == str(Path("t/ablation.tex"))
+    totals = pd.read_csv("t/comparisons.csv").query("metric == 'quality'")
+    assert totals[["first", "second", "family_size"]].to_numpy().tolist() == [["a2", "a", 2], ["b2", "b", 2]]
+    source = Path("t/ablation.tex").read_text(encoding="utf-8")
+    labels = re.findall(r"\\label\{(.*?)\}", source)
+    assert labels[:2] == ["tab:ablation-x", "tab:ablation-2-x"]
+    assert {*re.findall(r"\\ref\{(.*?)\}", source)} <= {*labels}

@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pandas as pd
@@ -10,7 +11,7 @@ import pytest
 import bench
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import read_prompts
-from tests.support.protocol_runs import TABLE, draw_scores, write_protocol_run
+from tests.support.protocol_runs import NAMES, TABLE, draw_scores, write_long_files, write_protocol_run
 
 pytestmark = pytest.mark.usefixtures("workdir")
 
@@ -46,6 +47,22 @@ def test_each_block_equals_the_report_on_its_prompts(table, data_file):
     latex = Path("by/by-subject.tex").read_text(encoding="utf-8")
     assert r"R\&D\_1 (2 prompts)" in latex
     assert "1 prompt is in no block" in latex
+
+
+@pytest.mark.slow
+def test_result_files_take_their_tags_from_the_list_of_prompts():
+    folders = [write_long_files(name) for name in ("Base", "Ours")]
+    prompts = [name.removesuffix("-0") for name in NAMES]
+    groups = {"first": prompts[:3], "second": prompts[2:7]}
+    lines = [f"{prompt},kind:{value}\n" for value, own in groups.items() for prompt in own]
+    Path("list.csv").write_text("".join(["prompt,tags\n", *lines]))
+    report = partial(bench.report, *folders, profile="vbench-long-quality", tables_only=True)
+    with pytest.raises(ConfigError, match="pass --prompts"):
+        report(by="kind", out="by")
+    report(by="kind", prompts="list.csv", out="by")
+    expected = [row for own in groups.values() for row in list_rows(report(prompts=own, out="own"))]
+    assert len(expected) == 4
+    assert list_rows("by/by-kind.tex") == expected
 
 
 def test_an_unknown_tag_gets_the_list_of_tags():

@@ -117,5 +117,5 @@ def test_a_time_to_failure_beyond_the_stable_time_is_explained():
     assert "excuses" not in read_caption(tabulate_scores(report))
     scores = {**row.scores, "stable_time": replace(row.scores["stable_time"], mean=5.0)}
     report = replace(report, rows=(replace(row, scores=scores),))
-    for table in (tabulate_scores(report), build_paper_table(report)):
+    for table in (tabulate_scores(report), build_paper_table(replace(report, has_column_order=True))):
         assert "excuses mild degradation that recovers" in read_caption(table)

@@ -54,12 +54,35 @@ def paper(store, tmp_path_factory):
 def test_plain_table_has_one_number_per_cell():
     table = build_paper_table(make_contest(12))
     assert read_texts(table) == {
-        "Late": ["9.50", "9.50", "3.00", "0.00", "degradation in 12"],
-        "Middle": ["6.50", "6.50", "3.00", "0.00", "degradation in 12"],
-        "Early": ["2.50", "2.50", "3.00", "0.00", "degradation in 12"],
+        "Late": ["9.50", "3.00", "degradation in 12"],
+        "Middle": ["6.50", "3.00", "degradation in 12"],
+        "Early": ["2.50", "3.00", "degradation in 12"],
     }
     assert not any(cell.small_print for row in table.rows for cell in row.cells)
     assert "12 videos" in table.caption
+
+
+@pytest.mark.parametrize(
+    ("names", "is_chosen", "titles"),
+    [
+        (["degradation", "stable_time", "stagnation"], False, ["Degradation"]),
+        (["degradation", "stable_time", "stagnation"], True, ["Degradation", "Stable time", "Stagnation"]),
+        (["stable_time", "stagnation"], False, ["Stagnation"]),
+        (["stable_time"], False, ["Stable time"]),
+    ],
+)
+def test_stable_time_and_zeros_are_left_out_unless_they_are_chosen_or_alone(names, is_chosen, titles):
+    report = make_contest(2)
+    report = replace(report, columns=tuple(report.by_name[name] for name in names), has_column_order=is_chosen)
+    assert [column.title for column in build_paper_table(report).columns[1:]] == titles
+
+
+def test_a_withheld_mark_has_a_footnote_with_the_model_and_the_reason():
+    report = stability_report({"idle": [stability_scores(stagnation=1.0)] * 2, "busy": [stability_scores(6.0)] * 2})
+    table = build_paper_table(report)
+    assert table.get_cell("idle", "Degradation").mark == ""
+    assert re.search(r"No mark in [^.]*Degradation[^.]*: Idle has the best mean, but is stagnant", read_caption(table))
+    assert "No mark" not in read_caption(build_paper_table(make_contest(2)))
 
 
 def make_partial_contest():
@@ -70,7 +93,7 @@ def make_partial_contest():
 
 
 def test_plain_table_marks_a_mean_over_fewer_videos():
-    table = build_paper_table(make_partial_contest())
+    table = build_paper_table(replace(make_partial_contest(), has_column_order=True))
     assert [table.get_cell(model, "Stagnation").signs for model in ("late", "early")] == ["", "§"]
     assert "over 4 videos per model" in table.caption
     assert table.legend == ["§ Mean over fewer videos: 1 of 4 in Stagnation of Early."]
@@ -100,6 +123,8 @@ def test_page_has_the_title_and_links_five_files(paper):
     links = re.findall(r'href="(.+?)"', page.partition('<section id="paper">')[2].partition("</section>")[0])
     assert links[:4] == ["paper-table.tex", "over-time.pdf", "filmstrip.pdf", "scores.tex"]
     assert [(paper / link).is_file() for link in links] == [True] * 5
+    sources = "".join(path.read_text() for path in paper.glob("*.tex"))
+    assert [link for link in links if link.endswith(".pdf") and f"% Caption for {link}:" not in sources] == []
 
 
 @pytest.mark.slow

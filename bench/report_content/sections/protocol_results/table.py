@@ -62,6 +62,7 @@ class ProtocolTable:
             the report ranks by itself.
         has_chosen_columns: Whether the user chose the columns.
         has_videos: False if only result files were read.
+        further_metrics: The metrics that the user chose, but that none of `columns` shows.
     """
 
     protocol: Protocol
@@ -72,6 +73,7 @@ class ProtocolTable:
     ranking: ProtocolRanking | None = None
     has_chosen_columns: bool = False
     has_videos: bool = True
+    further_metrics: tuple[str, ...] = ()
 
     @property
     def caveats(self) -> tuple[Note, ...]:

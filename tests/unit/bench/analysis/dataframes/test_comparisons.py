@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from bench.analysis.dataframes.comparisons import compare_with_baseline
+from bench.analysis.dataframes.comparisons import compare_named_pairs
 from bench.analysis.stats.joint_test import PairedScores
 from bench.studies.calibration.simulation import DISTRIBUTIONS, SCORE
 from metrics.stability.degradation import Degradation
@@ -13,8 +13,10 @@ NUM_TABLES = 150
 
 def compare_variants(values):
     """Test the values of [metrics, models, prompts] against those of the first model."""
-    family = [(f"m{model}", PairedScores(SCORE, own[0], own[model])) for own in values for model in range(1, len(own))]
-    return compare_with_baseline(family, "m0", range(values.shape[2]))
+    family = [
+        ((f"m{model}", "m0"), PairedScores(SCORE, own[0], own[model])) for own in values for model in range(1, len(own))
+    ]
+    return compare_named_pairs(family, range(values.shape[2]))
 
 
 def test_five_equal_variants_get_a_false_star_in_about_five_percent_of_the_tables():
@@ -40,6 +42,6 @@ def test_a_difference_from_the_baseline_has_an_interval_from_six_prompts_on(num_
 
 def test_the_order_of_the_variants_changes_no_p_value_of_degradation():
     base, *variants = np.random.default_rng(0).normal(size=(3, 10)) + np.array([[0], [1], [1.5]])
-    family = [(f"m{index}", PairedScores(Degradation.info, base, own)) for index, own in enumerate(variants)]
-    forward, backward = (compare_with_baseline(own, "base", range(10)) for own in (family, family[::-1]))
+    family = [((f"m{index}", "base"), PairedScores(Degradation.info, base, own)) for index, own in enumerate(variants)]
+    forward, backward = (compare_named_pairs(own, range(10)) for own in (family, family[::-1]))
     assert forward["p_adjusted"].tolist() == backward["p_adjusted"].tolist()[::-1]
