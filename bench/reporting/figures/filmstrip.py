@@ -25,8 +25,6 @@ from bench.errors import ConfigError, StoreError
 from bench.inputs.extra_columns import ID_COLUMN, VALUE_SEPARATOR
 from bench.report_content.sections.report import Report
 from bench.report_content.sections.report_options import ReportOptions
-from bench.report_content.sentences.scope import describe_toys
-from bench.reporting.figures.curves_caption import format_caption_comment
 from bench.reporting.figures.frames_over_time import OVER_TIME_FILE, TimeAxis, VideoCurves, draw_over_time
 from bench.reporting.figures.model_labels import count_lines, wrap_label
 from bench.reporting.figures.saving import save_pdf
@@ -166,28 +164,6 @@ def choose_times(ends: Sequence[float], count: int, *, whole: bool = False) -> l
     return sorted(set(times.tolist()))
 
 
-def format_filmstrip_comment(report: Report, strips: Sequence[Sequence[Record]], options: ReportOptions) -> str:
-    """Return the LaTeX that includes `filmstrip.pdf` with its caption, as a comment. It is "" without any video."""
-    videos = [video for strip in strips for video in strip]
-    if not videos:
-        return ""
-    prompts = f"each of {len(strips)} prompts" if len(strips) > 1 else "the same prompt"
-    sentences = [f"Frames of one video per model for {prompts}."]
-    if len({video.num_frames / video.fps for video in videos}) > 1 or options.filmstrip_at:
-        sentences.append("A row ends with its video.")
-    rows = [row for row in report.rows if any(video.method == row.method for video in videos)]
-    caption = " ".join(filter(None, [*sentences, describe_toys(rows, [], videos)]))
-    environment = "figure*" if _is_wide(strips, options) else "figure"
-    graphics = rf"\includegraphics{{{PurePath(FILMSTRIP_FILE).stem}}}"
-    snippet = rf"% \begin{{{environment}}} \centering {graphics} \caption{{...}} \end{{{environment}}}"
-    return f"{format_caption_comment(caption, FILMSTRIP_FILE)}{snippet}\n"
-
-
-def _is_wide(strips: Sequence[Sequence[Record]], options: ReportOptions) -> bool:
-    """Return whether `filmstrip.pdf` spans two columns, given the videos of each of its prompts."""
-    return len(strips) > 1 or bool(options.filmstrip_at)
-
-
 def draw_filmstrip(
     report: Report,
     strips: Sequence[Sequence[Record]],
@@ -199,6 +175,7 @@ def draw_filmstrip(
     """Write `filmstrip.pdf` and, if the videos have `curves`, `over-time.pdf`. Each video is decoded once for both.
 
     `strips` has the videos of each prompt, and `curves` those of the first. A shorter video's row ends early.
+    With several prompts or chosen seconds, the filmstrip spans two columns.
     """
     if not strips[0]:
         return
@@ -213,7 +190,7 @@ def draw_filmstrip(
     plot_axis = TimeAxis(plotted or videos)
     axis_indices = {video.key: plot_axis.list_frames(video) for video in plotted}
     with paper_style():
-        wide = WideFilmstrip(report, strips, labels) if _is_wide(strips, options) else None
+        wide = WideFilmstrip(report, strips, labels) if len(strips) > 1 or options.filmstrip_at else None
         width, height = map(max, FRAME_PIXELS, wide.frame_pixels, strict=True) if wide else FRAME_PIXELS
         read_frames = partial(_read_frames, report, previews, folder, (width, height))
         indices = [{*strip_indices[video.key], *axis_indices.get(video.key, ())} for video in videos]

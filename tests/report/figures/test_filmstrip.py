@@ -6,9 +6,7 @@ from itertools import combinations
 import numpy as np
 import pytest
 
-from bench.analysis.loader import load_results
 from bench.config.prompt import Prompt
-from bench.report_content.sections.build import build_full_report
 from bench.report_content.sections.report_options import ReportOptions
 from bench.reporting import write_report
 from bench.reporting.figures import filmstrip
@@ -135,17 +133,3 @@ def test_any_figure_fits_on_a_page_without_overlaps_or_distortion(num_prompts, n
     assert not any(first.overlaps(second) for first, second in combinations(labels, 2))
     assert not any(label.count_overlaps(pictures) for label in labels)
     assert all(figure.bbox.padded(1).count_contains(box.corners()) == 4 for box in (*labels, *pictures))
-
-
-def test_the_latex_snippet_spans_two_columns_only_with_the_wide_figure(store):
-    report = build_full_report(load_results([store]), ReportOptions())
-    fox, otter = (filmstrip.choose_filmstrip_videos(report, prompt) for prompt in ("fox", "otter"))
-    for strips, seconds, environment in (
-        ([fox], (), "figure"),
-        ([fox], (1,), "figure*"),
-        ([fox, otter], (), "figure*"),
-    ):
-        comment = filmstrip.format_filmstrip_comment(report, strips, ReportOptions(filmstrip_at=seconds))
-        assert rf"\begin{{{environment}}}" in comment
-        assert all(line.startswith("%") for line in comment.splitlines())
-    assert filmstrip.format_filmstrip_comment(report, [[]], ReportOptions()) == ""
