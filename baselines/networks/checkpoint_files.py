@@ -10,6 +10,7 @@ from safetensors.torch import save_file
 from torch import Tensor, nn
 
 from generators.checkpoints import load_strict
+from generators.loading_memory import loading_from
 from generators.weights import MissingWeightsError
 
 
@@ -38,7 +39,8 @@ def load_pretrained[ModuleT: nn.Module](
     with torch.device("meta"):
         network = build(read_config(folder))
     load_strict(network, tensors, str(folder))
-    return network.to(device, dtype).eval().requires_grad_(False)
+    with loading_from(folder):
+        return network.to(device, dtype).eval().requires_grad_(False)
 
 
 class JsonConfig:

@@ -19,6 +19,7 @@ from baselines.video_transformer import VideoTransformer
 from generators.api import Frames
 from generators.checkpoints import read_tensors
 from generators.frames import to_frames
+from generators.loading_memory import loading_from
 
 
 def load_stdit3(folder: Path, device: str, dtype: torch.dtype) -> STDiT3:
@@ -39,9 +40,10 @@ def load_opensora_vae(folder: Path, device: str, dtype: torch.dtype, frame_vae: 
     if frame_vae is not None:
         config |= {"vae_2d": read_config(frame_vae)}
         state |= {f"spatial_vae.module.{name}": value for name, value in read_tensors(frame_vae).items()}
-    vae = OpenSoraVAE.from_json(config)
-    vae.load_released(state)
-    return vae.to(device, dtype).eval().requires_grad_(False)
+    with loading_from(folder):
+        vae = OpenSoraVAE.from_json(config)
+        vae.load_released(state)
+        return vae.to(device, dtype).eval().requires_grad_(False)
 
 
 @torch.no_grad()

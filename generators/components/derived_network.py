@@ -17,6 +17,7 @@ from safetensors.torch import save_file
 from torch import Tensor, nn
 
 from generators.checkpoints import CheckpointError, load_strict, read_tensors
+from generators.loading_memory import loading_from
 from generators.weights import MissingWeightsError
 from generators.weights.integrity import read_safetensors_header
 
@@ -100,7 +101,8 @@ def load_derived_network[N: DerivedNetwork](
             )
         state = network.inherited(base) | state
         source += " with its base model"
-    load_strict(network, {name: value.to(device, dtype, copy=True) for name, value in state.items()}, source)
+    with loading_from(folder):
+        load_strict(network, {name: value.to(device, dtype, copy=True) for name, value in state.items()}, source)
     return network.eval()
 
 
