@@ -12,7 +12,7 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import torch
@@ -48,14 +48,15 @@ def loading_from(path: Path) -> Iterator[None]:
     """
     import torch
 
-    map_whole_file = torch._C.StorageBase.from_file
+    storage_class: Any = torch.UntypedStorage
+    map_whole_file = storage_class.from_file
 
     def from_file(filename: str, shared: bool = False, nbytes: int = 0) -> object:
         if shared:
             return map_whole_file(filename, shared, nbytes)
         return map_bytes(Path(filename), 0, nbytes).untyped_storage()
 
-    torch.UntypedStorage.from_file = staticmethod(from_file)
+    storage_class.from_file = staticmethod(from_file)
     try:
         yield
     except Exception as error:
@@ -63,7 +64,7 @@ def loading_from(path: Path) -> Iterator[None]:
             raise MemoryError(f"not enough memory to load {path}. {RAM_ADVICE}") from error
         raise
     finally:
-        torch.UntypedStorage.from_file = map_whole_file
+        storage_class.from_file = staticmethod(map_whole_file)
 
 
 def _is_out_of_memory(error: BaseException | None) -> bool:
