@@ -32,7 +32,7 @@ ACCURACY_BY_LENGTH: Mapping[tuple[str, str], Mapping[LengthBand, DetectorAccurac
         },
         (DINOV2, "4"): {
             SHORT: DetectorAccuracy(missed=7, failures=25, false_alarms=6, clean=89),
-            LONG: DetectorAccuracy(missed=1, failures=15, false_alarms=6, clean=29),
+            LONG: DetectorAccuracy(missed=1, failures=25, false_alarms=10, clean=61),
         },
     }
 )

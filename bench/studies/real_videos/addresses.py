@@ -5,7 +5,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.studies.repeats.video_list import FOOTAGE_VIDEOS
+from bench.studies.repeats.video_list import FOOTAGE_VIDEOS, MINUTE_VIDEOS
 from bench.studies.stability.labels import SHIPPED_LABELS
 
 UNLABELLED_VIDEOS = Path(__file__).with_name("unlabelled.csv")
@@ -31,7 +31,7 @@ class RemoteVideo:
     Attributes:
         path: The destination, relative to the data folder.
         address: The file, or its folder or a pattern if its name spells out a third party's prompt.
-        sha256: The hash of the file.
+        sha256: The hash of the file, or of a playlist's header and segments in order.
     """
 
     path: str
@@ -40,10 +40,10 @@ class RemoteVideo:
 
 
 def list_videos_of_splits(splits: Collection[str]) -> list[RemoteVideo]:
-    """Return the labelled videos in these splits. The test split includes the camera and game footage."""
+    """Return the labelled videos in these splits. The test split includes all videos of `studies.repeats`."""
     rows = [row for row in _read_rows(SHIPPED_LABELS) if row["split"] in splits]
     if "test" in splits:
-        rows += _read_rows(FOOTAGE_VIDEOS)
+        rows += [*_read_rows(MINUTE_VIDEOS), *_read_rows(FOOTAGE_VIDEOS)]
     return [_parse_row(row, "real/") for row in rows]
 
 

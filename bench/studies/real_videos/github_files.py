@@ -1,6 +1,7 @@
 """Download videos from GitHub. A file is written only after its hash is verified."""
 
 import hashlib
+import re
 import urllib.request
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -86,7 +87,7 @@ def _download_address(address: Address, videos: Sequence[RemoteVideo], folder: P
     candidates = _list_candidates(address, github)
     missing_hashes = {video.sha256 for video in videos}
     for candidate in candidates:
-        content = github.read_file(candidate)
+        content = _read_video(candidate, github)
         sha256 = hashlib.sha256(content).hexdigest()
         for video in videos:
             if video.sha256 == sha256:
@@ -95,6 +96,15 @@ def _download_address(address: Address, videos: Sequence[RemoteVideo], folder: P
         if not missing_hashes:
             return
     raise DownloadError(f"no file at {address} has the expected SHA-256")
+
+
+def _read_video(file: Address, github: GitHub) -> bytes:
+    """Return a file. For an HLS playlist, return its header and segments, which add up to a fragmented MP4 file."""
+    content = github.read_file(file)
+    if not file.path.endswith(".m3u8"):
+        return content
+    names = re.findall(r'^(?:#EXT-X-MAP:URI=")?([^#"\s]+)', content.decode(errors="replace"), re.MULTILINE)
+    return b"".join(github.read_file(replace(file, path=str(PurePosixPath(file.path).parent / name))) for name in names)
 
 
 def _list_candidates(address: Address, github: GitHub) -> list[Address]:

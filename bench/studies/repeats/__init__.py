@@ -1,7 +1,7 @@
 """Measure the time to failure on real videos: false alarms, failures found, and verdicts after re-encoding.
 
-Without VIDEOS, the stored verdicts are summarized. With VIDEOS, the videos of `generated.csv` and `footage.csv` are
-scored again, which takes about an hour on one core and needs `python -m bench fetch degradation`. Loops, resets,
+Without VIDEOS, the stored verdicts are summarized. With VIDEOS, the videos of this package's lists are
+scored again, which takes over an hour on one core and needs `python -m bench fetch degradation`. Loops, resets,
 reversals and moving stills are then also edited into clean videos, to count how many are found in time.
 
 Example:

@@ -10,7 +10,7 @@ import pandas as pd
 from bench._system.console import track_progress
 from bench.errors import BenchError
 from bench.studies.repeats.encodings import ENCODINGS, ORIGINAL, REENCODED_SECONDS, REENCODED_VARIANT, write_encoding
-from bench.studies.repeats.video_list import FOOTAGE_SECONDS, StudyVideo
+from bench.studies.repeats.video_list import StudyVideo
 from metrics.decoding import probe, read_frames
 from metrics.failures.time_to_failure import score_video
 from metrics.features.cache import FeatureCache, default_folder
@@ -49,7 +49,7 @@ def read_verdicts(scored: ScoredFile) -> dict[str, float | str]:
 def _score_encodings(video: StudyVideo, folder: Path) -> Iterator[tuple[str, ScoredFile]]:
     path = folder / video.label.path
     fps = probe(path).fps
-    yield "", _score(path, DINOV2, round(FOOTAGE_SECONDS * fps) if video.is_footage else None)
+    yield "", _score(path, DINOV2, round(video.max_seconds * fps) if video.max_seconds else None)
     if not video.is_reencoded:
         return
     num_frames = round(REENCODED_SECONDS * fps)

@@ -23,14 +23,16 @@ def read_verdict_file() -> pd.DataFrame:
 
 
 def label_whole_videos(verdicts: pd.DataFrame, variant: str) -> pd.DataFrame:
-    """Return the verdicts on whole videos, with the columns `is_flagged`, `is_clean`, `is_failed` and `is_footage`."""
-    whole = verdicts[verdicts["encoding"] == ""]
+    """Return the verdicts on whole videos, with the column `is_flagged` and a column for each label."""
+    is_measured = verdicts[f"{LABELS[variant]}_time"] != ""  # The stored verdicts of `minute.csv` are only DINOv2's.
+    whole = verdicts[(verdicts["encoding"] == "") & is_measured]
     videos_by_path = {video.label.path: video for video in list_videos()}
     videos = [videos_by_path[path] for path in whole["path"]]
     return whole.assign(
         is_flagged=whole[f"{LABELS[variant]}_cause"] != "",
         is_clean=[video.label.severity == 0 for video in videos],
         is_failed=[video.label.severity >= CLEAR_SEVERITY for video in videos],
+        fails_on_closer_look=[video.fails_on_closer_look for video in videos],
         is_footage=[video.is_footage for video in videos],
     )
 
@@ -42,13 +44,14 @@ def summarize_accuracy(verdicts: pd.DataFrame, variant: str) -> pd.DataFrame:
     columns = {}
     for length, videos in {"all lengths": whole, **by_length}.items():
         clean = videos[videos.is_clean]
-        groups = {
-            "clean videos flagged": clean,
-            "… generated": clean[~clean.is_footage],
-            "… footage": clean[clean.is_footage],
-            "clear failures found": videos[videos.is_failed],
+        outcomes = {
+            "clean videos flagged": clean.is_flagged,
+            "… generated": clean.is_flagged[~clean.is_footage],
+            "… footage": clean.is_flagged[clean.is_footage],
+            "… alarms that a closer look confirmed": clean.fails_on_closer_look[clean.is_flagged],
+            "clear failures found": videos.is_flagged[videos.is_failed],
         }
-        columns[length] = {name: format_rate(group.is_flagged.to_numpy(bool)) for name, group in groups.items()}
+        columns[length] = {name: format_rate(outcome.to_numpy(bool)) for name, outcome in outcomes.items()}
     return pd.DataFrame(columns).rename_axis(LABELS[variant])
 
 
@@ -62,7 +65,9 @@ def summarize_encodings(verdicts: pd.DataFrame) -> pd.DataFrame:
         copies = verdicts[verdicts["encoding"] == encoding.name].set_index("path")
         references = verdicts[verdicts["encoding"] == encoding.reference].set_index("path")
         same_verdict = (copies[cause] == "") == (references[cause] == "")
-        is_kept[encoding.name] = same_verdict & ((copies[time] - references[time]).abs() <= TOLERANCE_SECONDS)
+        is_kept[encoding.name] = same_verdict & (
+            (copies[time].astype(float) - references[time].astype(float)).abs() <= TOLERANCE_SECONDS
+        )
     is_kept["all"] = pd.concat(is_kept.values())
     rates = {name: format_rate(kept.to_numpy(bool)) for name, kept in is_kept.items()}
     return pd.DataFrame({"same verdict and time": rates}).rename_axis("encoding")

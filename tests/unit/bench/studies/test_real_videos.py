@@ -79,6 +79,14 @@ def test_only_the_files_that_match_a_pattern_are_read(server, tmp_path):
     assert server.requests == [LISTING, f"{FILES}/demo/y.mp4"]
 
 
+def test_a_playlist_gives_its_header_and_segments(server, tmp_path):
+    playlist = b'#EXTM3U\n#EXT-X-MAP:URI="init.mp4"\n#EXTINF:2,\nb.m4s\n#EXTINF:2,\na.m4s\n#EXT-X-ENDLIST\n'
+    files = {"0.m3u8": playlist, "init.mp4": b"0", "b.m4s": b"1", "a.m4s": b"2"}
+    server.pages |= {f"{FILES}/demo/{name}": content for name, content in files.items()}
+    assert download_videos([remote("a.mp4", "demo/0.m3u8", b"012")], tmp_path, server.github) == {}
+    assert read_folder(tmp_path) == {"a.mp4": b"012"}
+
+
 @pytest.mark.parametrize(
     ("source", "reason"), [("gone", "HTTP 404"), ("truncated", "expected SHA-256"), ("demo/", "not a folder listing")]
 )
