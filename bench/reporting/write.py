@@ -457,7 +457,7 @@ def build_text_files(report: Report) -> dict[str, str]:
 
 def format_requested_tables(report: Report) -> dict[str, str]:
     """Return the ablation and the tables by length and by category, as far as the report has them, by file name."""
-    texts = {}
+    texts: dict[str, str] = {}
     if report.ablation is not None:
         texts |= format_table_files(build_ablation_table(label_toy_models(report)), report)
     if report.lengths:
