@@ -80,7 +80,7 @@ class _Canvas:
 
     def draw_gray(self, image: Image.Image, box: Box) -> None:
         luma = next(self._crop(box))
-        luma[:] = image.resize((box.width, box.height), Image.Resampling.BICUBIC).point(_to_luma)
+        luma[:] = np.asarray(image.resize((box.width, box.height), Image.Resampling.BICUBIC).point(_to_luma))
 
     def draw_frame(self, frame: VideoFrame, box: Box) -> None:
         for area, plane in zip(self._crop(box), frame.planes, strict=True):

@@ -111,7 +111,7 @@ def _choose_titles(selected: Sources, videos: Sequence[Record]) -> dict[str, str
 
 def _name_files(records: Sequence[Record]) -> dict[str, str]:
     """Return the file of each record by key. `records` are those of all models, so a selection changes no name."""
-    names = {}
+    names: dict[str, str] = {}
     taken = set()
     for own in group_by(records, lambda record: record.prompt_key).values():
         base = make_stem(own[0].prompt.id)
