@@ -195,8 +195,9 @@ def test_an_answer_file_that_is_cut_off_must_be_exported_again(store, capsys):
 def test_the_screen_opens_with_the_table_of_the_file(store, run_command, is_report_kept):
     with ReportFolder(Path("out/report")) as folder:
         folder.write_text("table1.csv", format_csv(tabulate_results(build_report(store))))
-        folder.remove_stale_files({"highlight": "elm", "has_columns": is_report_kept})
+        folder.remove_stale_files({"highlight": "elm", "label": "short", "has_columns": is_report_kept})
     Path("answers.csv").write_text("a,b,answer\noak-fox-24,elm-fox-24,b\n")
     text = run_command("judge answers.csv --run out").text
     assert re.search(r"(?s)Elm preferred to +Preference\s+Oak +100.0\n.*strengths\nElm: \+", text)
     assert "Add a column `rater`" in text
+    assert "{tab:user-study-short}" in Path("out/report/user-study.tex").read_text()
