@@ -394,7 +394,8 @@ def report(
         profile: Build this protocol's table from the result files in `runs` and `imports` alone, without videos.
         names: With `profile`, the pattern of the videos' file names, as in `score`. `{model}` may also be a folder.
         accept_changes: Show the stored scores of videos that have changed since they were scored, and test models
-            against each other although a file that they share was edited between their runs. Nothing is recorded.
+            against each other although a file that they share was edited between their runs. For a bundle or a
+            read-only run, also confirm the files of `imports`. Nothing is recorded.
 
     Raises:
         BenchError: A run cannot be read, a model is unknown, videos have changed, or the report cannot be written.

@@ -122,7 +122,8 @@ def _parse_numbers(
     "--accept-changes",
     is_flag=True,
     help="Show the stored scores of videos that have changed since they were scored, and test models against each "
-    "other although a file that they share was edited between their runs. Nothing is recorded.",
+    "other although a file that they share was edited between their runs. For a bundle or a read-only "
+    "run, also confirm the files of --import. Nothing is recorded.",
 )
 @grouped_option(
     TABLES,

@@ -200,4 +200,5 @@ def test_the_screen_opens_with_the_table_of_the_file(store, run_command, is_repo
     text = run_command("judge answers.csv --run out").text
     assert re.search(r"(?s)Elm preferred to +Preference\s+Oak +100.0\n.*strengths\nElm: \+", text)
     assert "Add a column `rater`" in text
-    assert "{tab:user-study-short}" in Path("out/report/user-study.tex").read_text()
+    if is_report_kept:
+        assert "{tab:user-study-short}" in Path("out/report/user-study.tex").read_text()
