@@ -125,7 +125,7 @@ def test_the_architecture_opens_with_a_main_path_whose_functions_exist() -> None
     assert heading == "The main path"
     rows = [line for line in section.splitlines() if line.startswith("| ") and not line.startswith("| Step ")]
     steps = [re.findall(r"`([^`]+)`", row)[-2:] for row in rows]
-    assert {"run", "Mawe.windows", "build_paper_table_1"} <= {function for _, function in steps}
+    assert {"prepare_run", "Mawe.windows", "build_paper_table_1"} <= {function for _, function in steps}
     for file, function in steps:
         scope = ast.parse((REPOSITORY / file).read_text("utf-8"))
         for name in function.split("."):
