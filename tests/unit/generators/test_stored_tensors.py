@@ -39,6 +39,13 @@ def test_safetensors_of_every_type_are_read_as_their_library_wrote_them(tmp_path
     assert all(torch.equal(tensor.view(torch.uint8), content) for tensor in tensors.values())
 
 
+@pytest.mark.parametrize("dtype", [torch.float8_e4m3fnuz, torch.float8_e5m2fnuz])
+def test_the_float8_types_of_amd_gpus_are_read(tmp_path, dtype):
+    torch.save({"weight": torch.tensor([0.5, -2.0]).to(dtype)}, tmp_path / "model.pt")
+    weight = read_tensors(tmp_path / "model.pt")["weight"]
+    assert (weight.dtype, weight.float().tolist()) == (dtype, [0.5, -2.0])
+
+
 def test_truncated_safetensors_are_called_corrupt(tmp_path):
     file = tmp_path / "model.safetensors"
     save_file({"weight": torch.ones(8)}, file)
