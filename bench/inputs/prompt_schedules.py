@@ -67,6 +67,9 @@ _LIST_FORM = re.compile(
 )
 """A changing prompt as a list of objects, or of several strings. `[wide shot] a fox` is a single prompt."""
 
+_KEYWORDS_THEN_TEXT = re.compile(r"""\s*\[(?:\s*(?:"[^"\\]*"|'[^'\\]*')\s*+,?)+\s*\][^\[\w]*\w""")
+"""A single prompt whose text goes on after a list, such as `["Open", "Closed"] signs flicker [4k]`."""
+
 _EXPORTED_INTEGER = re.compile(r"(?P<digits>\d+)(?:[.,]0{1,2}|[eE]\+?(?P<exponent>\d{1,2}))?")
 """An integer as spreadsheets and pandas may write it: `42`, `42.0`, `42,00`, `1e3`."""
 
@@ -170,7 +173,8 @@ def read_prompt_cell(values: Mapping[str, Any], where: str) -> Any:
     if "prompts" in values:
         return parse_list_cell(values["prompts"], "prompts", where)
     value = values.get("prompt", "")
-    if isinstance(value, str) and _LIST_FORM.match(value) and value != values.get("score_prompt"):
+    is_list = isinstance(value, str) and _LIST_FORM.match(value) and not _KEYWORDS_THEN_TEXT.match(value)
+    if is_list and value != values.get("score_prompt"):
         return parse_list_cell(value.strip(), "prompt", where)
     return value
 

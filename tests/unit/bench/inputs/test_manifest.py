@@ -392,7 +392,14 @@ def test_a_cell_with_a_list_gives_the_schedule_that_json_gives(tmp_path, column,
 
 @pytest.mark.parametrize(
     ("prompt", "is_repeated"),
-    [("[wide shot] a fox", False), ('["Open" sign] a shop', False), ('[{"shot": 1}]', False), ('["a", "b"]', True)],
+    [
+        ('["Open", "Closed"] signs flicker [4k]', False),
+        ("['80s', 'VHS'] a man dances ['grainy']", False),
+        ("[wide shot] a fox", False),
+        ('["Open" sign] a shop', False),
+        ('[{"shot": 1}]', False),
+        ('["a", "b"]', True),
+    ],
 )
 def test_other_prompts_in_brackets_stay_whole(tmp_path, prompt, is_repeated):
     with (tmp_path / "m.csv").open("w", newline="") as file:
