@@ -104,8 +104,8 @@ def read_judgements(path: Path, sources: Sources, run: Path) -> list[Judgement]:
         if not {"a", "b"} <= export.columns:
             found = abbreviate([repr(name[:40]) for name in export.rows[0].fields], 10)
             raise ConfigError(
-                f"{where}: the columns `a` and `b` must hold the keys of the two videos, but one is missing or empty; "
-                f"found {found}. Rename the videos' columns to `a` and `b`"
+                f"{where}: the columns `a` and `b` must hold two models or the keys of two videos, but one is missing "
+                f"or empty; found {found}. Rename these columns to `a` and `b`"
             )
         raise ConfigError(
             f"{where}: all {others} answers are about videos that this run does not have, or has replaced. Pass the "

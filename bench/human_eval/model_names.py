@@ -20,6 +20,7 @@ from bench.errors import ConfigError
 from bench.human_eval.answer_file_versions import has_origin, is_version
 from bench.human_eval.answer_files import IDENTITY_COLUMNS, Answer, Export
 from bench.human_eval.video_names import CONTENT_FIELDS
+from bench.inputs.file_names import tokenize_name
 from bench.inputs.method_names import make_method_name
 from bench.inputs.tables.columns import normalize_column_name
 from bench.store.inspection.hidden_videos import read_format
@@ -136,7 +137,8 @@ class ModelNames:
     def _find_prompt(self, row: Answer) -> str:
         """Return the key of a row's prompt."""
         text = _read_cell(row, PROMPT_COLUMNS)
-        ids = self._prompts.get(normalize_prompt(text)) or self._prompts.get(_fold(text), {})
+        matches = (self._prompts[spelling] for spelling in _list_spellings(text) if spelling in self._prompts)
+        ids: dict[str, str] = next(matches, {})
         if len(ids) == 1:
             return next(iter(ids))
         if not text:
@@ -162,7 +164,7 @@ class ModelNames:
         for video in self._sources.records:
             prompt = video.prompt
             for text in filter(None, (prompt.id, prompt.text, prompt.score_prompt, " | ".join(prompt.texts))):
-                for spelling in (normalize_prompt(text), _fold(text)):
+                for spelling in _list_spellings(text):
                     prompts.setdefault(spelling, {})[video.prompt_key] = prompt.id
         return prompts
 
@@ -260,6 +262,12 @@ def _name_video(row: Answer, side: str) -> str:
 def _read_cell(row: Answer, columns: Sequence[str]) -> str:
     cells = {normalize_column_name(name): text for name, text in row.cells.items()}
     return next((cells[name] for name in columns if name in cells), "")
+
+
+def _list_spellings(text: str) -> list[str]:
+    """Return the forms under which a prompt is looked up, from the exact one to its words without punctuation."""
+    words = tokenize_name(text)
+    return [normalize_prompt(text), _fold(text), *([repr(words)] if words else [])]
 
 
 def _fold(text: str) -> str:

@@ -59,6 +59,12 @@ def test_an_unknown_name_is_refused_with_the_choices(store, cells, words):
     assert join_answers(store) == ""
 
 
+@pytest.mark.parametrize("text", ["A, fox!", "\u201cA fox\u201d"])
+def test_the_punctuation_of_a_prompt_may_differ(store, text):
+    import_rows(store, "1.csv", [name_row(prompt=text)])
+    assert list_pairs(store) == [("oak-fox-24", "elm-fox-24")]
+
+
 def test_several_seeds_need_the_column(store):
     add_video(store, "oak-second", seed=1)
     with pytest.raises(ConfigError, match=r"several videos.*`seed`: 0, 1"):
