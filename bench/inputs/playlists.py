@@ -58,7 +58,7 @@ def _read_stream(playlist: Path, *, is_variant: bool = False) -> Stream:
         return best._replace(playlist=playlist, files=files.union(*(stream.files for stream in streams.values())))
     if re.search(r"MEDIA-SEQUENCE:\s*[1-9]", text) and not re.search(r"PLAYLIST-TYPE:\s*(VOD|EVENT)", text):
         namesakes = {re.sub(r"\d+(?=[^/]*\.)", "$Number$", segment) for segment in segments}
-        return Stream(playlist, files | _locate(playlist, namesakes), obstacle="lacks the start of the video")
+        return Stream(playlist, files | _locate(playlist, namesakes), obstacle="may lack the start of the video")
     is_mpeg_ts = all(segment.lower().endswith(".ts") for segment in segments)
     requirements = {
         "lacks the end of the video (#EXT-X-ENDLIST)": "#EXT-X-ENDLIST" in text,

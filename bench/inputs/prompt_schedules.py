@@ -63,7 +63,7 @@ _SWITCH_TIME = re.compile(
 """A time in frames (`160`), in seconds (`2.5s`), or as a fraction of the video (`3/6`)."""
 
 _LIST_FORM = re.compile(
-    r"""\s*\[\s*(?:\{\s*["'](?:at|text|prompt|cut)["']|["'].*?["']\s*,\s*["'].*\]\s*\Z)""", re.DOTALL
+    r"""\s*\[\s*(?:\{[^{}]*?["'](?:at|text|prompt|cut)["']\s*:|["'].*?["']\s*,\s*["'].*\]\s*\Z)""", re.DOTALL
 )
 """A changing prompt as a list of objects, or of several strings. `[wide shot] a fox` is a single prompt."""
 

@@ -405,3 +405,11 @@ def test_other_prompts_in_brackets_stay_whole(tmp_path, prompt, is_repeated):
     with (tmp_path / "m.csv").open("w", newline="") as file:
         csv.writer(file).writerows([["path", "prompt", "score_prompt"], ["a.mp4", prompt, prompt * is_repeated]])
     assert [(video.prompt, video.texts) for video in read_manifest(tmp_path / "m.csv")] == [(prompt, ())]
+
+
+def test_a_list_with_unknown_keys_is_refused_whichever_key_comes_first(tmp_path):
+    cell = json.dumps([{"start": 0, "prompt": "rain"}, {"start": 8, "prompt": "sun"}])
+    with (tmp_path / "m.csv").open("w", newline="") as file:
+        csv.writer(file).writerows([["path", "prompt"], ["a.mp4", cell]])
+    with pytest.raises(ConfigError, match="a changing prompt must be a list"):
+        read_manifest(tmp_path / "m.csv")
