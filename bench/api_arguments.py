@@ -1,10 +1,8 @@
-"""Check and convert the arguments of the functions in `bench.api`."""
+"""Check and convert the arguments of the functions in `bench.api`. Like it, this module imports ours only on use."""
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-
-from bench.errors import ConfigError
 
 Names = str | Sequence[str]
 """A list of names or titles, in any letter case, or one string in which commas separate them."""
@@ -15,6 +13,8 @@ Files = str | Path | Sequence[str | Path]
 
 def check_paths(paths: str | Path | Iterable[str | Path]) -> list[str]:
     """Return the `paths` argument as a list of strings, and reject frames in memory."""
+    from bench.errors import ConfigError
+
     items = paths if isinstance(paths, Iterable) and not isinstance(paths, str | Path) else [paths]
     checked = []
     for item in items.values() if isinstance(items, dict) and "frames" in items else items:
@@ -29,6 +29,8 @@ def check_paths(paths: str | Path | Iterable[str | Path]) -> list[str]:
 
 def check_redo(redo: str) -> str:
     """Validate and return the `redo` argument."""
+    from bench.errors import ConfigError
+
     if redo not in ("", "failed", "all", "mixed"):
         raise ConfigError(f'redo={redo!r}: expected "failed", "all", "mixed" or ""')
     return redo
@@ -41,6 +43,8 @@ def path_to_str(prompts: str | Path | Sequence[str]) -> str | Sequence[str]:
 
 def to_strings(values: Files) -> list[str]:
     """Return one or several paths or names as a list. Reject a method or metric itself, which no worker could load."""
+    from bench.errors import ConfigError
+
     if isinstance(values, str):
         return [values] if values else []
     items = list(values) if isinstance(values, Iterable) and not isinstance(values, os.PathLike) else [values]
@@ -57,6 +61,8 @@ def to_strings(values: Files) -> list[str]:
 
 def to_pairs(pairs: Sequence[str] | Iterable[Sequence[str]]) -> tuple[tuple[str, str], ...]:
     """Return the argument `pairs`, which has several pairs of names, or only one."""
+    from bench.errors import ConfigError
+
     names = [to_strings(item) for item in (pairs.items() if isinstance(pairs, Mapping) else pairs)]
     if [len(item) for item in names] == [1, 1] and not isinstance(pairs, str):
         names = [[*names[0], *names[1]]]
