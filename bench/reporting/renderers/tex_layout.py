@@ -24,7 +24,7 @@ PAGE_WIDTH, LOOSE_PAGE_WIDTH = 102, 114
 DENSE_PAGE_WIDTH = 122
 """The digits that each part of a split table may have, which fit across both columns in Times at 8 pt."""
 
-TIGHT_PAGE_WIDTH = 131
+TIGHT_PAGE_WIDTH = 128
 """The digits that a table may have if that avoids a split. In a wider font, it shrinks to the smallest text size."""
 
 TEXT_WIDTHS = (24, 12)
