@@ -118,7 +118,7 @@ class Answer:
 
     @cached_property
     def status(self) -> Status:
-        """What this row says about the platform's decision on its submission."""
+        """The platform's decision on this row's submission."""
         return find_status(self.cells)
 
     @property

@@ -188,7 +188,7 @@ def _identify_sample(video: Record) -> tuple[str, str, int]:
 
 
 def _is_other_version(earlier: Record, video: Record) -> bool:
-    """Return whether an earlier video has other content. A trial of another length or resolution is no version."""
+    """Return whether an earlier video has other content. A trial of another length or resolution does not count."""
     is_comparable = bool(video.source) or read_format(earlier) == read_format(video)
     return is_comparable and earlier.video_sha256 not in ("", video.video_sha256)
 

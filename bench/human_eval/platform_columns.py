@@ -17,7 +17,7 @@ Row = Mapping[str, str]
 """The nonempty cells of a row by their columns. The patterns below match the normalized names of these columns."""
 
 Status = Literal["voided", "approved", ""]
-"""What a platform has decided on a submission. Empty if it is pending or unknown."""
+"""A platform's decision on a submission. Empty if it is pending or unknown."""
 
 _STATUSES: Mapping[str, Status] = {
     "rejected": "voided",

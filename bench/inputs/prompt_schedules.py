@@ -68,7 +68,7 @@ _LIST_FORM = re.compile(
 """A changing prompt as a list of objects, or of several strings. `[wide shot] a fox` is a single prompt."""
 
 _KEYWORDS_THEN_TEXT = re.compile(r"""\s*\[(?:\s*(?:"[^"\\]*"|'[^'\\]*')\s*+,?)+\s*\][^\[\w]*\w""")
-"""A single prompt whose text goes on after a list, such as `["Open", "Closed"] signs flicker [4k]`."""
+"""A single prompt whose text continues after a list, such as `["Open", "Closed"] signs flicker [4k]`."""
 
 _EXPORTED_INTEGER = re.compile(r"(?P<digits>\d+)(?:[.,]0{1,2}|[eE]\+?(?P<exponent>\d{1,2}))?")
 """An integer as spreadsheets and pandas may write it: `42`, `42.0`, `42,00`, `1e3`."""

@@ -17,7 +17,7 @@ MIN_CELL_WIDTH = 320
 """Narrower videos are enlarged, so that their titles are legible."""
 
 MAX_SINGLE_ROW = 3
-"""Up to this many videos stand in one row."""
+"""The largest number of videos that are shown in a single row."""
 
 GAP = 4
 """Pixels between two cells, unless the videos would have to shrink for them."""

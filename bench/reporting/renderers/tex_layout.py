@@ -41,7 +41,7 @@ COLUMN_GAP, PAGE_GAP = 1.5, 2.2
 """The space between two columns of a table in either layout, in digits."""
 
 TIGHT_GAP, SIGN_GAP = 1.0, 1.75
-"""The same in a tight table. The second value follows a column with signs, which stand in that space."""
+"""The same in a tight table. The second value follows a column with signs, which occupy that space."""
 
 SMALL_PRINT_SCALE = 0.875
 """The width of the small print and of the units, relative to the other text."""
